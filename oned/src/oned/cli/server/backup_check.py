@@ -63,11 +63,14 @@ class Examined:
 
 
 def examine(path: Path, directory: Path) -> Examined:
-    """Start a temporary server on the backup ``path``, and query its zone and users.
+    """Start a temporary server on the backup ``path``, and check its answers against the backup.
 
     Args:
         path: the backup; it is only read.
-        directory: where there is space for the database.
+        directory: where the temporary database is created.
+
+    Returns:
+        The backup's header, number of users and zone ID.
 
     Raises:
         StorageError: the file is not a backup, or is incomplete.
@@ -117,7 +120,11 @@ def _restore(path: Path, home: Path) -> Examined:
     facts: list[int] = []
 
     def finish(store: Store) -> None:
-        """Rebuild the zone inactive, with a random admin password. Note its user count and ID."""
+        """Turn the restored database into that of a lone server that contacts no host.
+
+        oneadmin gets a random password, which is written to the temporary one_auth. The number of
+        users and the zone's ID are appended to ``facts``.
+        """
         administrator = User.load(store, ONEADMIN)
         if administrator is None:
             raise BackupUnusable("there is no administrator in the backup")

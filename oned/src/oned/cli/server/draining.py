@@ -17,10 +17,10 @@ ASK_SECONDS = 1.0
 
 
 def drain(config: Config, environment: Environment, seconds: float) -> bool:
-    """Ask the zone until it permits this server to stop. Return False after ``seconds``.
+    """Wait until the zone permits this server to stop, and return True; False after ``seconds``.
 
-    A leader then also tries to transfer its leadership. A server that does not run, or whose zone
-    has no other voter, need not wait.
+    Once it has the permission, a leader also tries to transfer its leadership. A server that does
+    not run, or whose zone has no other voter, need not wait.
     """
     deadline = time.monotonic() + seconds
     reason = ""

@@ -69,8 +69,10 @@ def address(text: str) -> Address:
 def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
     """Join this machine to a zone through the CA's server at ``place``, with a token from stdin.
 
-    ``force`` gives up a zone that the machine already has. With ``start``, the systemd unit is
-    enabled and restarted if it exists, and this waits for the server to catch up.
+    This writes the machine's certificates, credentials, oned.conf and hook scripts. ``force`` gives
+    up a zone that the machine already has. With ``start``, the systemd unit is enabled and
+    restarted if it exists, and this waits for the server to catch up. With both, the unit is
+    stopped first.
     """
     where = address(place)
     is_typed = sys.stdin.isatty()

@@ -32,13 +32,13 @@ def leading_term(status: Mapping[str, Any]) -> int | None:
 
 
 def run_while_leading(admin: AdminSettings, command: Sequence[str]) -> int:
-    """Restart ``command`` in each term that this server leads, until it ends by itself.
+    """Run ``command`` whenever this server leads an active zone, and stop it when that ends.
 
     Returns:
-        Its exit code.
+        The command's exit code, once it ends by itself.
 
     Raises:
-        ConfigError: it cannot be started.
+        ConfigError: the command cannot be started.
     """
 
     def term() -> int | None:

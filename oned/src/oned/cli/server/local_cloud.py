@@ -66,7 +66,8 @@ class DemoCloud:
     def advance(self) -> str | None:
         """Create the missing hosts, network, datastore, image, template and VMs, without waiting.
 
-        Returns a description of what must be awaited before the next call, or None when done.
+        If the zone has real hosts, the demo's objects are moved to a cluster of their own. Returns
+        a description of what must be awaited before the next call, or None when done.
         """
         for name in HOSTS:
             if self.find("host", name) is None:
@@ -92,16 +93,20 @@ class DemoCloud:
         return sum(state_of(vm) is State.RUNNING for vm in self._pool("vm"))
 
     def separate(self) -> None:
-        """Move the demo to its own cluster if the zone has real hosts, or that cluster exists."""
+        """Move the demo's hosts, datastores and networks to the cluster "demo", if that is needed.
+
+        It is needed if the zone has real hosts, or if that cluster already exists.
+        """
         has_real_hosts = any(host.findtext("VM_MAD") != DUMMY for host in self._pool("host"))
         if has_real_hosts or self.find("cluster") is not None:
             self.isolate()
 
     def isolate(self) -> None:
-        """Move the demo, if the zone has it, from the default cluster to a cluster of its own.
+        """Move the demo's hosts, datastores and networks from the default cluster to "demo".
 
-        Real and simulated hosts then do not get each other's VMs. Until there are real hosts the
-        demo stays in the default cluster, where the user's own networks and datastores appear.
+        That cluster is created if there is something to move. Real and simulated hosts then do not
+        get each other's VMs. Until there are real hosts the demo stays in the default cluster,
+        where the user's own networks and datastores appear.
         """
         members = [
             (member, candidate)

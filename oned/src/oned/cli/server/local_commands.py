@@ -35,10 +35,13 @@ def up(
     election_timeout_ms: int | None,
     tls: bool = False,
 ) -> None:
-    """Create or complete a local zone, and start its stopped servers.
+    """Create or enlarge the zone in ``directory``, start its servers, and print how to connect.
+
+    ``servers`` is the wanted number: by default the current one, or three for a new zone.
 
     Raises:
-        CommandError: what is asked for cannot be done.
+        CommandError: the zone already has more servers, a port is in use, or another command has
+            locked the directory.
         ServerFailed: a server did not come up.
     """
     with opened(directory) as zone:
@@ -64,9 +67,14 @@ def opened(directory: Path) -> Iterator[LocalZone]:
 
 
 def start_all(zone: LocalZone) -> None:
-    """Start a prepared zone's servers, add new ones to it, and wait until all are voters.
+    """Start the zone's servers, register new ones as members, and wait until all are voters.
 
-    A new zone is bootstrapped first, and zone.json is updated. This raises the errors of ``up``.
+    ``zone.prepare`` must have created their directories. A new zone's database is created first,
+    and zone.json is updated.
+
+    Raises:
+        CommandError: a server's port is in use.
+        ServerFailed: a server did not come up.
     """
     _check_ports(zone)
     try:
@@ -173,7 +181,7 @@ def further_zones(directory: Path) -> list[Path]:
 
 
 def show(directory: Path) -> bool:
-    """Print each server's status. Return False if no leader serves, or a server is down.
+    """Print each server's status. Return True if all servers answer and one is the leader.
 
     Raises:
         CommandError: there is no zone.

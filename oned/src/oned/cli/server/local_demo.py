@@ -24,9 +24,11 @@ _HAS_EXAMPLES = "has-examples"
 
 
 def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
-    """Start the servers that are down, and create what is missing of the cloud and its zones.
+    """Start the demo in ``directory``, create its missing objects, and print what to try next.
 
-    The ``examples`` are added once, so that a later run does not undo what a user has tried.
+    With ``zones`` above 1, further zones are started and join its federation. ``examples`` adds
+    more users, networks and VMs. They are added only once, so that a later run does not undo what a
+    user has tried.
 
     Raises:
         OnedError: a server or a VM did not start.
@@ -52,7 +54,7 @@ def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
 
 
 def _start(zone: LocalZone) -> int:
-    """Start a zone, and return the number of its servers."""
+    """Create servers until the zone has at least three, start all, and return their number."""
     count = max(len(zone.servers), local_commands.DEFAULT_SERVERS)
     zone.prepare(count, base_port=None, election_timeout_ms=None)
     local_commands.start_all(zone)

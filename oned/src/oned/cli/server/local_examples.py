@@ -121,10 +121,11 @@ class DemoExamples(DemoCloud):
         return replace(self.client, session=f"{name}:{self._password}")
 
     def _add_history(self) -> str | None:
-        """Create two users' VMs, power one off as the other user, and schedule its snapshot.
+        """Create example VMs and events, so that the console has some history to show.
 
-        The snapshot will fail, which gives the console something to show. Returns the VM's state as
-        a message while it is not yet powered off, and otherwise None.
+        The users dana and erik each get a VM. dana powers off erik's, and erik schedules a snapshot
+        of it, which will fail. Returns a message while that VM is not yet powered off, and None
+        when done.
         """
         for name, owner in _VMS.items():
             if self.find("vm", name) is None:

@@ -97,28 +97,30 @@ class LocalServer:
 
     @property
     def endpoint(self) -> str:
-        """Its XML-RPC URL."""
+        """The server's XML-RPC URL."""
         return f"{self.config.api_scheme}://{ADDRESS}:{self.config.port}/RPC2"
 
     @property
     def shared_endpoint(self) -> str:
-        """The URL at which the zone answers as long as any of its servers does."""
+        """The XML-RPC URL of the port that all the zone's servers share, or else this server's
+        own.
+        """
         port = self.config.shared_port or self.config.port
         return f"{self.config.api_scheme}://{ADDRESS}:{port}/RPC2"
 
     @property
     def peer_endpoint(self) -> str:
-        """Its ``host:port`` for the other servers."""
+        """The ``host:port`` at which the other servers reach this one."""
         return f"{ADDRESS}:{self.config.peer.port}"
 
     @property
     def admin_endpoint(self) -> str:
-        """Base URL of its admin port."""
+        """The base URL of the server's admin port."""
         return f"http://{ADDRESS}:{self.config.admin.port}"
 
     @property
     def log(self) -> Path:
-        """The path of its log."""
+        """The path of the server's log file."""
         return self.directory / "oned.log"
 
     def environment(self, *, auth_file: Path, zone_endpoint: str, bootstrap: str) -> dict[str, str]:
@@ -140,7 +142,7 @@ class LocalServer:
         return inherited | own | ({"ONED_BOOTSTRAP": bootstrap} if bootstrap else {})
 
     def start(self, environment: Mapping[str, str]) -> int:
-        """Start the process, detached from this one, and return its id."""
+        """Start ``oned serve`` for this server as a detached process, and return its process ID."""
         command = [sys.executable, "-m", "oned", "serve", "-c", str(self.config.path)]
         with self.log.open("ab") as log:
             process = subprocess.Popen(  # noqa: S603
@@ -182,7 +184,7 @@ class LocalServer:
         return os.path.realpath(self.config.path) in map(os.path.realpath, paths)
 
     def busy_port(self) -> int | None:
-        """Return one of its ports that is in use, if any."""
+        """Return a port that this server needs but cannot bind, or None if all are free."""
         config = self.config
         if config.shared_port and not _is_free(config.shared_port, is_shared=True):
             return config.shared_port
@@ -311,9 +313,11 @@ def choose_ports(
     shared: int = 0,
     federation: int | None = None,
 ) -> Ports:
-    """Choose the ports of server ``number``: derived from ``base``, else free ones of this machine.
+    """Choose the ports for the zone's server with the index ``number``.
 
-    ``federation`` is the port of the zone's other servers, if it has any.
+    They are at fixed offsets from ``base``, or without one are random free ports that are not in
+    ``taken``. ``shared`` and ``federation`` are the ports that all the zone's servers have in
+    common. They are passed through, and a federation port is chosen if none is given.
 
     Raises:
         CommandError: a derived port is in use, or no free one was found.
