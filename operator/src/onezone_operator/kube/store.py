@@ -3,6 +3,9 @@
 It holds only the custom resources, and objects with a zone's label. A ``Place`` is a kind with the
 namespace in which it is watched. A change *wakes* the object's zone: a callback queues its
 reconciliation. ``kube.informer`` fills the cache; there is no I/O here.
+
+A *silent* place wakes no zone, because kopf watches it and does that. A *fixture* is a resource,
+such as a OneHost, that declares one object of a zone.
 """
 
 from __future__ import annotations
@@ -45,16 +48,7 @@ class _Known:
 
 
 class Store:
-    """The latest known state of the watched objects.
-
-    Args:
-        kinds: the kinds to watch.
-        namespaces: the namespaces to watch; all if empty.
-        wake: called with namespace and zone when one of the zone's objects changes.
-        silent: kinds for which ``wake`` is not called, because kopf watches them.
-        wake_fixtures: called instead of ``wake`` when a fixture changes.
-        tenants: further namespaces, in which only the kinds that take a login are watched.
-    """
+    """The latest known state of the watched objects."""
 
     def __init__(
         self,
@@ -66,6 +60,16 @@ class Store:
         wake_fixtures: Callable[[str, str], None] = lambda *_: None,
         tenants: Collection[str] = (),
     ) -> None:
+        """Create an empty cache.
+
+        Args:
+            kinds: the kinds to watch.
+            namespaces: the namespaces to watch; all if empty.
+            wake: called with namespace and zone when one of the zone's objects changes.
+            silent: kinds for which ``wake`` is not called, because kopf watches them.
+            wake_fixtures: called instead of ``wake`` when a fixture changes.
+            tenants: further namespaces, in which only the kinds that take a login are watched.
+        """
         places: tuple[str | None, ...] = namespaces or (None,)
         self._is_everywhere = not namespaces
         self._known: dict[Place, _Known] = {
@@ -91,7 +95,10 @@ class Store:
         return place in self._silent
 
     def unmute(self, place: Place) -> None:
-        """Let changes in a place wake zones from now on, since kopf's watch may have failed too."""
+        """Stop treating a place as silent, so that its changes wake zones from now on.
+
+        This is for a place whose watch has failed, since kopf's watch may have failed too.
+        """
         self._silent.discard(place)
 
     def watches(self, kind: str, namespace: str) -> bool:
@@ -99,9 +106,10 @@ class Store:
         return self.place(kind, namespace) in self._known
 
     def replace(self, place: Place, items: Iterable[Manifest], version: str) -> None:
-        """Replace a place's cached objects, and wake the zones of those that changed.
+        """Replace a place's cached objects with ``items``, a list at resourceVersion ``version``.
 
-        An empty ``version`` marks the kind as absent.
+        Unless the place is silent, wake the zones whose objects changed. An empty ``version``
+        records that the kind cannot be listed.
         """
         known = self._known[place]
         known.is_absent = not version
@@ -122,7 +130,10 @@ class Store:
             self._notify(place, live)
 
     def handle(self, place: Place, event: Manifest) -> None:
-        """Apply a watch event to the cache, and wake the object's zone."""
+        """Apply a watch event to the cache, and wake the object's zone unless the place is silent.
+
+        A bookmark only advances the place's version.
+        """
         known = self._known[place]
         live = event["object"]
         if event["type"] in {"ADDED", "MODIFIED"}:
@@ -224,9 +235,10 @@ class Store:
 
 
 def zone_of(kind: str, live: Manifest) -> str | None:
-    """Return the name of an object's zone, ``WITH_LOGIN`` for a fixture with a login, or None.
+    """Return the name of the zone that an object belongs to, or None if it names none.
 
-    ``kind`` is needed because list items have none.
+    A fixture with a ``loginSecretRef`` gives the placeholder ``WITH_LOGIN`` instead, because those
+    are reconciled by namespace. ``kind`` is needed because list items have none.
     """
     if kind in naming.FIXTURE_PLURALS:
         return WITH_LOGIN if has_login(live) else str(live["spec"]["zoneRef"]["name"])

@@ -38,7 +38,10 @@ def zones(
 def servers(
     context: click.Context, _parameter: click.Parameter, incomplete: str
 ) -> list[CompletionItem]:
-    """Return the typed zone's servers that start with ``incomplete``, each with its role."""
+    """Return the server names that start with ``incomplete``, each with its role.
+
+    They are those of the zone that is already on the command line. Without one, return [].
+    """
     name = context.params.get("zone") or context.params.get("name")
     if not name:
         return []

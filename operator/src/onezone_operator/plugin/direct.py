@@ -69,10 +69,12 @@ def describe_leader(facts: Facts, leader: str, despite: Sequence[str]) -> str:
 
 
 async def release(kube: KubeReader, facts: Facts) -> None:
-    """Let an impaired leader step down again, which undoes the ``despite`` of ``hand_over``.
+    """Let an impaired leader step down again, after a user has told it to stay.
+
+    Does nothing if the zone is too old to support that.
 
     Raises:
-        OperatorError: the call failed, or its outcome is unknown.
+        OperatorError: there is no leader, the call failed, or its outcome is unknown.
     """
     diagnosis = _diagnose(facts)
     if diagnosis.leader is None:
@@ -103,7 +105,10 @@ def _diagnose(facts: Facts) -> Diagnosis:
 async def _call(
     kube: KubeReader, facts: Facts, leader: ServerReport, method: str, *parameters: Parameter
 ) -> Any:
-    """Call ``leader`` with oneadmin's session, the zone's ID and ``parameters``, for its answer."""
+    """Call the XML-RPC ``method`` on ``leader`` as oneadmin, and return its result.
+
+    The session and the zone's ID are passed before ``parameters``.
+    """
     zone = facts.zone
     body = encode_call(method, await _session(kube, facts), leader.zone_id, *parameters)
     reply = await kube.send_call(zone.namespace, leader.name, body, scheme=zone.api.scheme)

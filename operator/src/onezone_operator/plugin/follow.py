@@ -97,7 +97,7 @@ async def preview_first(
 async def _unconfirmed(
     kube: KubeReader, zone: Manifest, kind: str, spec: dict[str, Any]
 ) -> OneZoneTask | None:
-    """Find an identical task that has not been confirmed yet."""
+    """Return the zone's unconfirmed, unfinished task of type ``kind`` with this spec, or None."""
     name = zone["metadata"]["name"]
     namespace = zone["metadata"]["namespace"]
     wanted = {key: value for key, value in spec.items() if value is not None}
@@ -111,7 +111,11 @@ async def _unconfirmed(
 
 
 async def follow(kube: KubeReader, asked: Asked, *, wait: bool, seconds: float, output: str) -> int:
-    """Print a request's name and, with ``wait``, its progress and result. Return the exit code."""
+    """Print a request's name and, with ``wait``, its progress and result for up to ``seconds``.
+
+    Returns the exit code: 0 on success or without ``wait``, ``EXIT_FAILED`` on failure, and
+    ``EXIT_LATE`` on a timeout.
+    """
     click.echo(f"{_singular(asked)} {asked.name}", err=True)
     if not wait:
         if output != "table":

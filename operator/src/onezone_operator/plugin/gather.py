@@ -94,7 +94,11 @@ async def gather_fixtures(kube: KubeReader, zone: OneZone) -> Fixtures:
     unread = set()
 
     async def read(kind: str, namespace: str) -> list[AnyFixture]:
-        """List the zone's fixtures of one kind and namespace. On error, add it to ``unread``."""
+        """Return the zone's fixtures of one kind in one namespace.
+
+        If they cannot be read, add the kind to the set ``unread``, and return []. A missing CRD
+        just gives [].
+        """
         try:
             async with gate:
                 listed = await kube.list_objects(kind, namespace, selector="")
@@ -127,7 +131,7 @@ async def gather_status(kube: KubeReader, raw: Manifest) -> Facts:
 
 
 async def gather_all(kube: KubeReader, raws: list[Manifest]) -> list[Facts]:
-    """Read the facts of several zones concurrently."""
+    """Read the objects, servers' ``/status`` and fixtures of several zones concurrently."""
     gate = asyncio.Semaphore(ZONES_AT_ONCE)
 
     async def one(raw: Manifest) -> Facts:
@@ -148,6 +152,7 @@ class Material:
     """The contents of a report. ``missing`` lists what could not be read."""
 
     def __init__(self) -> None:
+        """Start an empty collection of objects, statuses, logs and Secrets for a report."""
         self.objects: dict[str, list[Manifest]] = {}
         self.statuses: dict[str, Any] = {}
         self.logs: dict[str, bytes] = {}
@@ -158,7 +163,11 @@ class Material:
 async def gather_report(
     kube: KubeReader, zone: OneZone, fixtures: Fixtures | None = None
 ) -> Material:
-    """Read objects, events, ``/status`` and logs, and the Secrets whose values must be redacted."""
+    """Collect a zone's objects, Events, ``/status`` and logs for a diagnostic report.
+
+    The result also has the Secrets whose values must be redacted. Failed reads are listed in its
+    ``missing``, not raised.
+    """
     material = Material()
     namespace = zone.namespace
     fixtures = fixtures or Fixtures()
