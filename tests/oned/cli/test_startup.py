@@ -61,7 +61,8 @@ gc.callbacks.append(lambda *_: collections.append(1))
 startup.import_server()
 print(len(collections), gc.isenabled())
 print(sum(context.cert_store_stats()["x509"] for context in contexts), os.environ["SSL_CERT_FILE"])
-print(*{"sqlalchemy", "asyncssh", "ldap3", "pymysql", "obstore", "joserfc"} & sys.modules.keys())
+unneeded = "sqlalchemy asyncssh ldap3 pymysql obstore joserfc yaml oned.agent.actions".split()
+print(*sys.modules.keys() & unneeded)
 """
     assert python(code, SSL_CERT_FILE=bundle) == ["0 True", f"0 {bundle}", ""]
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from functools import wraps
+from functools import cache, wraps
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import CodeType, ModuleType
@@ -31,6 +31,7 @@ class AliasFinder:
 
     def __init__(self, aliases: Mapping[str, str]) -> None:
         self._aliases = aliases
+        self._current_package = cache(self._current)
         self._attributes: dict[str, dict[str, str]] = {}
         for former, current in aliases.items():
             owner, _, name = former.rpartition(":" if ":" in former else ".")
@@ -72,7 +73,7 @@ class AliasFinder:
         if name in self._aliases:
             return self._aliases[name]
         package, _, last = name.rpartition(".")
-        return f"{self._current(package) or package}.{last}" if package else name
+        return f"{self._current_package(package) or package}.{last}" if package else name
 
     def _add_attributes(self, module: ModuleType) -> None:
         """Patch a module so that its former names, class members and keyword arguments work."""

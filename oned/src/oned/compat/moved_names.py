@@ -4,6 +4,7 @@
 """
 
 NAMES = {
+    "oned.agent.actions.adoption:may_copy": "oned.agent.protocol.adoption:may_copy",
     "oned.agent.actions.checkpoint:Verb": "oned.agent.protocol.guests:CheckpointVerb",
     "oned.agent.actions.system_snapshots:Verb": "oned.agent.protocol.system_snapshots:Verb",
     "oned.agent.backups.tracking:TrackedRbd": "oned.agent.storage.ceph.backups:TrackedRbd",

@@ -57,6 +57,8 @@ def read_lists(
 
     An empty value empties a list. Mistakes are added to ``findings``.
     """
+    if not any(resource + suffix in attributes for resource in RESOURCES):
+        return dict(defaults)
     # The reader reports these lines; their entries are missing from the lists.
     incomplete = {
         names.closest(name, LIST_NAMES)

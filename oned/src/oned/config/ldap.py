@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Annotated, Any, Literal
 
 import msgspec
-import yaml
 from msgspec import Meta, Struct, field
 
 from oned import textfiles
@@ -107,6 +106,8 @@ def load(path: Path) -> Directories:
     Raises:
         ConfigError: it is missing or invalid. The message quotes no password.
     """
+    import yaml  # noqa: PLC0415 (a server loads it at startup, but only if it uses LDAP)
+
     try:
         document = yaml.safe_load(textfiles.read_text(path, SIZE_MAX))
         return _directories(msgspec.convert(_without_symbols(document), dict[str, Any]))

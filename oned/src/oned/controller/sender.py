@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 
-from oned.agent.actions.adoption import may_copy
 from oned.agent.protocol import Order, Result
+from oned.agent.protocol.adoption import may_copy
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.firewalls import Firewalls
 from oned.controller.group_locks import GroupLocks

@@ -31,7 +31,7 @@ _MAPPINGS = (dict, Mapping)
 """``dict`` comes first, because the check for the abstract class is slow."""
 
 _CONTROLS = bytes(set(range(0x20)) - set(b"\t\n\r"))
-_UNREPRESENTABLE = re.compile(r"[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+_UNREPRESENTABLE = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
 
 class Vector(Mapping[str, str]):

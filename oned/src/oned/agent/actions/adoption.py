@@ -22,7 +22,7 @@ from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.formats import snapshot_xml
-from oned.agent.protocol import CHECKPOINT, Machine, Result, Work, disk_types
+from oned.agent.protocol import CHECKPOINT, Machine, Result, disk_types
 from oned.agent.protocol.adoption import (
     AdoptImage,
     AdoptVm,
@@ -39,16 +39,6 @@ from oned.agent.storage.guest import Guest
 
 _DEPLOYMENT = "deployment."
 _FREE_TEXTS = ("title", "description", "metadata")
-
-
-def may_copy(work: Work) -> bool:
-    """Return True if the adoption may copy data, and so may be slow.
-
-    Quick adoptions should not queue behind such a one.
-    """
-    holders = work["disks"].values() if "disks" in work else [work]
-    is_fetched = bool(work["front_ends"]) or "checkpoint" in work
-    return is_fetched or any(it.get("snapshots") for it in holders)
 
 
 async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:

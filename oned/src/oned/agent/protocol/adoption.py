@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent.protocol import Disk, Location, Machine
+from oned.agent.protocol import Disk, Location, Machine, Work
 
 
 class _AdoptVmOptions(TypedDict, total=False):
@@ -70,3 +70,13 @@ class AdoptImage(TypedDict):
 def is_device(path: str) -> bool:
     """Whether the target of a disk's link is a block device, which no file driver may adopt."""
     return path.startswith("/dev/") and not path.startswith("/dev/shm/")  # noqa: S108
+
+
+def may_copy(work: Work) -> bool:
+    """Return True if the adoption may copy data, and so may be slow.
+
+    Quick adoptions should not queue behind such a one.
+    """
+    holders = work["disks"].values() if "disks" in work else [work]
+    is_fetched = bool(work["front_ends"]) or "checkpoint" in work
+    return is_fetched or any(holder.get("snapshots") for holder in holders)

@@ -15,7 +15,7 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
-from oned.resources.hosts import Host, inventory
+from oned.resources.hosts import Host, inventory, inventory_xml
 from oned.resources.hosts.model import MONITORED
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
@@ -311,6 +311,18 @@ def test_nothing_is_accepted_until_all_servers_know_it():
         for text in (CORE, GPU):
             with pytest.raises(Failure, match="level"):
                 known(ONEADMIN, "one.vm.allocate", parse(f"CPU=1 MEMORY=64 {text}"), True)
+
+
+def test_a_host_is_searched_again_only_when_it_has_changed(zone):
+    def count_searches():
+        before = inventory_xml._scan_cached.cache_info().misses
+        "".join(listings.read(zone(ONEADMIN, "one.hostpool.info"), zone))
+        return inventory_xml._scan_cached.cache_info().misses - before
+
+    count_searches()
+    assert count_searches() == 0
+    zone.set("NOTE=searched-again")
+    assert count_searches() == 1
 
 
 def test_a_dummy_host_gives_out_devices_without_a_filter(zone):

@@ -10,9 +10,7 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from shlex import quote
-from typing import NamedTuple
-
-import yaml
+from typing import Any, NamedTuple
 
 from oned.config.restricted import IO_LIMITS
 from oned.errors import TemplateError
@@ -127,7 +125,7 @@ def of_files(files: Mapping[str, str], cloud: Cloud) -> Iterator[tuple[str, Conc
     for name, text in sorted(files.items()):
         try:
             yield from ((name, concern) for concern in readers[name](text, cloud))
-        except (TemplateError, yaml.YAMLError, ValueError, RecursionError):
+        except (TemplateError, ValueError, RecursionError):
             yield name, Concern("It cannot be read", "Compare it with the default yourself.")
 
 
@@ -231,9 +229,19 @@ def _variables(text: str, cloud: Cloud) -> Iterator[Concern]:
     )
 
 
+def _parse_yaml(text: str) -> Any:
+    """Parse a YAML document, or raise ``ValueError``."""
+    import yaml  # noqa: PLC0415 (only the activation of an imported zone needs it)
+
+    try:
+        return yaml.safe_load(text)
+    except yaml.YAMLError as error:
+        raise ValueError("invalid YAML") from error
+
+
 def _network(text: str, cloud: Cloud) -> Iterator[Concern]:
     """Yield concerns about the settings in OpenNebulaNetwork.conf that networks would lose."""
-    options = _options(yaml.safe_load(text))
+    options = _options(_parse_yaml(text))
     conf = {
         key: _word(options[key])
         for key, shipped in _SHIPPED_NETWORK.items()
