@@ -5,6 +5,10 @@ order of arrival. Each decides without awaiting, then passes the lock on unless 
 
 A call keeps its ticket when it moves to another row's queue, and ignores the locks of later calls.
 Otherwise, calls that need the same two rows would keep sending each other to the back.
+
+A *decision* is one run of a method's handler. A ``Key`` identifies a row or a table, and is
+*pending* while a change of it is being replicated. A *ticket* is a call's number in the order of
+arrival.
 """
 
 from __future__ import annotations
@@ -75,13 +79,21 @@ class Pending:
         return bool(self._queues)
 
     def note_conflict(self, kind: Hashable, key: Key) -> None:
-        """Remember that a call of this kind has to wait for ``key``."""
+        """Remember that a call had to wait for ``key``, so that similar calls can queue there
+        directly.
+
+        ``kind`` is a value that similar calls share. All such hints are dropped when there are too
+        many.
+        """
         if len(self._conflicts) >= self._waiting_max:
             self._conflicts.clear()
         self._conflicts[kind] = key
 
     def likely_conflict(self, kind: Hashable) -> Key | None:
-        """Return the key that this kind of call last waited for, if it has a queue now."""
+        """Return the key that a similar call last waited for, if calls queue for it now; else None.
+
+        ``kind`` is a value that similar calls share.
+        """
         key = self._conflicts.get(kind)
         return key if key in self._queues else None
 

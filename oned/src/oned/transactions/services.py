@@ -108,6 +108,11 @@ class TransactionServices:
         count_rejection: Callable[[str], None],
         encode: Callable[[Answer], bytes],
     ) -> None:
+        """Set up a server's shared caches, scheduler, key vault and audit trail.
+
+        ``keys`` are the files that may hold the encryption key. ``count_rejection`` counts a
+        refused call by its reason, and ``encode`` turns a method's result into response bytes.
+        """
         self.database = database
         self.config = config
         self.count_rejection = count_rejection
@@ -139,7 +144,10 @@ class TransactionServices:
         return self.rules_of(self.zone_id)
 
     def rules_of(self, zone_id: int) -> Rules:
-        """Return the cached ACL rules. Unlike ``rules``, this saves the lookup of the zone's ID."""
+        """Return the current ACL rules, set up for the zone ``zone_id``.
+
+        The last result is cached.
+        """
         if zone_id != self._rules_of:
             self._rules = Followed(self.database, rules.TABLE, self._read_rules)
             self._rules_of = zone_id
@@ -164,14 +172,16 @@ class TransactionServices:
 
     @property
     def is_read_only(self) -> bool:
-        """Whether the zone is a standby, or has handed over to one."""
+        """Whether the zone is a standby replica of another, or has handed its role over to a
+        standby.
+        """
         return self.zone.value.is_read_only
 
     def check_level(self, method: Method) -> None:
-        """Refuse a call that not all servers of the zone could carry out yet.
+        """Refuse ``method`` if it needs a higher zone level (feature version) than the zone has.
 
         Raises:
-            Failure: its text names the servers to upgrade.
+            Failure: its text names the servers to upgrade, or says that the level is held.
         """
         if method.level > levels.FIRST and method.level > self.level:
             raise level_too_low(method.name, self.database.lagging(method.level))
@@ -190,8 +200,8 @@ class TransactionServices:
     ) -> Call:
         """Create the ``Call`` context for a handler, at the current time.
 
-        ``zone`` defaults to the current state. ``fresh`` supplies the call's random digits; by
-        default new ones are generated.
+        ``facts`` reads the tables. ``zone`` defaults to the current state. ``fresh`` supplies the
+        random digits from which the handler can make a secret; by default new ones are generated.
         """
         zone = zone or self.zone.value
         sources = self.sources

@@ -45,6 +45,7 @@ class Shares:
     """
 
     def __init__(self, total: int, each: int) -> None:
+        """Start with nothing in use. ``total`` limits all users together, and ``each`` one user."""
         self.total = total
         self.each = each
         self._for_groups = max(total - math.ceil(total * RESERVE), 1)

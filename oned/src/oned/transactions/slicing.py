@@ -3,6 +3,9 @@
 A handler cannot await. If its work needs more than one slice, it ends with ``Unfinished``. The
 server then finishes the work with pauses, and runs the handler again, which finds the cached
 result. See ``oned.model.calls.slices``.
+
+*Exclusive* work takes a server-wide lock when it pauses, so that only one call at a time runs such
+work.
 """
 
 from __future__ import annotations
@@ -46,9 +49,10 @@ class LongWork:
         return call
 
     def _fresh(self) -> str:
-        """Return the call's random hexadecimal digits, which are generated at the first use.
+        """Return the random hexadecimal digits from which the handler can make a secret.
 
-        All attempts share them, so that the keys of their work match.
+        They are generated at the first use. All runs of the handler get the same digits, so that
+        cache keys which contain them still match.
         """
         self._digits = self._digits or self._services.sources.token(32)
         return self._digits
@@ -92,10 +96,11 @@ class LongWork:
             self._results[key] = failure
 
     async def resume(self, unfinished: Unfinished) -> None:
-        """Finish interrupted work with pauses, so that the handler can run again.
+        """Finish the work in ``unfinished`` with pauses, so that the handler can run again.
 
-        This first takes one of the user's slots for long calls. For exclusive work that lacked its
-        lock, it only acquires the lock. Both are held until the context ends.
+        This first waits for one of the user's slots for long calls. If exclusive work was stopped
+        because it lacked the lock, the lock is acquired instead, and the next run restarts the
+        work. Slot and lock are held until the ``with`` block ends.
         """
         if self._slot is None:
             await (slot := self._turns.places(self._uid)).acquire()

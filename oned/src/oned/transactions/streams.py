@@ -22,7 +22,7 @@ class Stream(Protocol):
         ...
 
     async def write(self, data: bytes) -> None:
-        """Send data, and wait while the program is behind."""
+        """Send ``data`` to the program's input, and wait while the buffer is full."""
         ...
 
     def write_eof(self) -> None: ...
@@ -32,10 +32,13 @@ class Streams(Protocol):
     def open(
         self, target: Target, program: str, request: Mapping[str, object]
     ) -> AbstractAsyncContextManager[Stream]:
-        """Start a program, and wait until it has accepted the request.
+        """Return a context manager that starts ``program`` on the host ``target``, and gives its
+        stream.
+
+        Entering it waits until the program has accepted ``request``.
 
         Raises:
-            StreamError: also for a dummy host.
+            StreamError: the host is unreachable or simulated, or the program has failed.
         """
         ...
 

@@ -43,16 +43,20 @@ class Schedule:
     """
 
     def __init__(self, rate: int) -> None:
+        """Allow ``rate`` characters a second, counted beyond ``BULK`` in each change; 0 is
+        unlimited.
+        """
         self._rate = rate or math.inf
         self._free_at = -math.inf
         # The last two users with an ordinary change, and when. At least one is not the caller.
         self._last = self._other = (-1, -math.inf)
 
     def record(self, caller: Caller, size: int, now: float) -> None:
-        """Mark the user of a small change as active, or postpone bulk writes after a large one.
+        """Account for a change of ``size`` characters that ``caller`` makes at the time ``now``.
 
-        An administrator's large change postpones nothing. It is safe to record a change twice: by
-        its estimated size, then by its real one.
+        A small change marks its user as currently writing. A bulk change postpones the next bulk
+        write, unless an administrator makes it. It is safe to record a change twice: by its
+        estimated size, then by its real one.
         """
         if size <= BULK:
             if self._last[0] != caller.uid:
@@ -73,6 +77,10 @@ class Throttle:
     def __init__(
         self, rate: int, clock: Callable[[], float], rejected: Callable[[str], None]
     ) -> None:
+        """Limit bulk writes to ``rate`` characters a second; 0 is unlimited.
+
+        ``rejected`` is called with a reason whenever a write is refused.
+        """
         self._schedule = Schedule(rate)
         self._clock = clock
         self._rejected = rejected
@@ -80,11 +88,16 @@ class Throttle:
         self._by_user: WeakValueDictionary[int, asyncio.Lock] = WeakValueDictionary()
 
     def record(self, caller: Caller, size: int) -> None:
-        """Enter a change of ``size`` characters into the schedule: see ``Schedule.record``."""
+        """Account for a change of ``size`` characters.
+
+        A small change marks its user as currently writing. A non-administrator's bulk change
+        postpones the next bulk write.
+        """
         self._schedule.record(caller, size, self._clock())
 
     async def admit(self, caller: Caller, size: int) -> None:
-        """Wait until a bulk write of about ``size`` may start, and enter it into the schedule.
+        """Wait until a bulk write of about ``size`` characters may start, and postpone the next
+        one.
 
         Raises:
             Failure: the wait has exceeded ``WAIT_SECONDS``.

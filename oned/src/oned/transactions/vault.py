@@ -30,6 +30,7 @@ class Vault:
     """
 
     def __init__(self, places: Sequence[Path]) -> None:
+        """Remember the paths of the files that may hold the key. Nothing is read yet."""
         self._places = places
         self._cipher: AttributeCipher | None = None
         self._has_warned = False
