@@ -25,7 +25,12 @@ _EVERYTHING = "all"
 
 
 def read_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> dict[str, Fitness]:
-    """Return each member's fitness as the leader sees it, completed by the member's own view."""
+    """Return the fitness of each member by name, as the leader reports it or else the member
+    itself.
+
+    A member that the leader cannot reach gets the impairments from its own report. Without any
+    report, its state is "unknown" or "unreachable".
+    """
     by_server = {}
     for name in sorted(member.name for member in diagnosis.members):
         own = observed.reports.get(name)
@@ -47,10 +52,10 @@ def read_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> dict[str, Fitn
 def build_hand_over(
     task: OneZoneTask | None, observed: ObservedZone, diagnosis: Diagnosis
 ) -> HandOver:
-    """Return the step that transfers leadership to the fittest follower.
+    """Return the step that transfers leadership to the fittest follower, for ``task`` if given.
 
-    The leader chooses its successor itself, unless its release reports no fitness and the
-    followers' fitness differs.
+    Normally the step lets the leader choose. It names the successor only if the leader's release is
+    too old to report fitness, and the followers differ in theirs.
     """
     leader = diagnosis.leader
     assert leader is not None
@@ -80,15 +85,16 @@ def would_hand_back(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
 
 
 def can_keep(diagnosis: Diagnosis) -> bool:
-    """Return True if the zone's level supports keeping a leader despite its impairments."""
+    """Return True if the zone's feature level is high enough to keep an impaired leader."""
     level = diagnosis.leader.level if diagnosis.leader else None
     return level is not None and level.zone >= KEEPING_LEVEL
 
 
 def find_objection(server: str, fitness: Fitness, despite: Collection[str]) -> str:
-    """Return why an impaired server should not lead, or "" if all its impairments are accepted.
+    """Return a message that ``server`` is too impaired to lead, or "" if it may lead.
 
-    Accepted are those in ``despite``, or if that is empty, those that it is already kept despite.
+    It may lead if ``despite`` names all its impairments, or contains "all". If ``despite`` is
+    empty, the impairments that an administrator accepted earlier (``fitness.despite``) are used.
     """
     accepted = despite or fitness.despite
     if _EVERYTHING in accepted or set(fitness.impairing) <= set(accepted):
@@ -101,8 +107,10 @@ def find_objection(server: str, fitness: Fitness, despite: Collection[str]) -> s
 
 
 def qualify(leader: str, fitness: Fitness, *, is_asked_to_stay: bool) -> str:
-    """Return the caveat to append to "zone-1 leads": that it is kept, not kept, or impaired; or
-    "".
+    """Return a clause to append to a message such as "zone-1 leads", or "" if none is needed.
+
+    The clause says that the leader is kept despite impairments, that the user asked for this
+    (``is_asked_to_stay``) but the zone is too old for it, or that the leader is impaired.
     """
     if fitness.despite:
         return f", and is kept despite {', '.join(fitness.despite)}"

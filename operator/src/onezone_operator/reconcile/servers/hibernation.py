@@ -28,9 +28,11 @@ def is_asleep(zone: OneZone, observed: ObservedZone) -> bool:
 
 
 def plan_hibernation(zone: OneZone, observed: ObservedZone, shape: Shape) -> Step | None:
-    """Plan to stop the next pod, wait, or do nothing. Return None unless spec.hibernated is set.
+    """Return the next step of hibernation, or None unless spec.hibernated is set.
 
-    This needs neither a quorum nor a leader: it is reversible, and the volumes do not change.
+    The step scales the StatefulSet down by one, waits for a terminating pod, or is ``Nothing`` once
+    all pods are gone. This needs neither a quorum nor a leader: it is reversible, and the volumes
+    do not change.
     """
     if not zone.spec.hibernated:
         return None

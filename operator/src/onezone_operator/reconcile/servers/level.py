@@ -18,10 +18,13 @@ _FIRST = 1
 
 
 def plan_level(zone: OneZone, diagnosis: Diagnosis) -> HoldLevel | None:
-    """Plan to hold or release the level if the hold differs from the spec, or return None.
+    """Return the step that sets or releases the hold as spec.updateStrategy.holdLevel asks.
 
-    This must be planned before a rollout. A leader without levels cannot hold one, but it is
-    replaced last, after its successor has set the hold, and until then the level cannot rise.
+    Return None if the field is unset or already in effect, if no leader reports a level, or during
+    a membership change.
+
+    This must be planned before a rollout. A leader too old for levels cannot hold one, but the
+    level cannot rise until that server is replaced, and by then its successor has set the hold.
     """
     wanted = zone.spec.update_strategy.hold_level
     leader = diagnosis.leader
@@ -33,9 +36,11 @@ def plan_level(zone: OneZone, diagnosis: Diagnosis) -> HoldLevel | None:
 
 
 def plan_lone_server(zone: OneZone, diagnosis: Diagnosis) -> Wait | None:
-    """Return a ``Wait`` if the spec asks for a hold that the leader's release lacks, or None.
+    """Return a ``Wait`` step if the spec asks to hold the level, but the leader is too old for
+    that.
 
-    This blocks the rollout of a single server, whose level would rise before it could be held.
+    Otherwise return None. The wait blocks the upgrade of a single-server zone, whose level would
+    rise before it could be held.
     """
     leader = diagnosis.leader
     if not zone.spec.update_strategy.hold_level or leader is None or leader.level is not None:

@@ -32,7 +32,11 @@ def is_node_lost(observed: ObservedZone, pod: ObservedPod) -> bool:
 
 
 def find_lost(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> list[Member]:
-    """Return the members whose node is lost, learners first; none without a quorum."""
+    """Return the unreachable members whose node is down or deleted, non-voters first.
+
+    Members that are fenced (isolated on purpose) or beyond spec.replicas are left out. Return [] if
+    the zone has no quorum or is hibernated.
+    """
     if not diagnosis.is_quorate or zone.spec.hibernated:
         return []
     lost = []
@@ -51,12 +55,14 @@ def find_lost(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> li
 def unreachable_seconds(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, member: Member, now: datetime
 ) -> float:
-    """Return for how long a lost member is known to have been unreachable.
+    """Return the number of seconds for which ``member`` is known to have been unreachable.
 
-    The leader's monotonic clock decides. A leader that was elected later has never heard of the
-    member. Then the time runs from the latest of several dates to the earlier of two clocks, so
-    that one wrong clock cannot shorten the wait. The leader's own readiness is among these dates:
-    after an outage of all nodes, the last one gets the full time to return.
+    This is the leader's own measurement, if it has ever had contact with the member. Otherwise the
+    time counts from the last change of the condition AllServersReady, or of the readiness of the
+    member's or the leader's pod. It is 0 while that condition is true or absent. The leader's pod
+    counts so that, after an outage of all nodes, the last one gets the full time to return. The
+    earlier of the operator's and the zone's clocks is used, so that one wrong clock cannot shorten
+    the wait.
     """
     if member.last_contact_seconds is not None:
         return member.last_contact_seconds

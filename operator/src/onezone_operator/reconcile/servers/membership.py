@@ -3,6 +3,11 @@
 The membership is the source of truth. A pod without a member, or a member without a pod, is an
 unfinished step, and is completed before ``spec.replicas`` is considered. So changing 5 → 3 → 5 only
 finishes the step that is in progress.
+
+A *member* is a server that is registered in Raft: a *learner* until it has caught up, then a
+*voter*. Its *ordinal* is the number in its pod's name. To *plan* an action is to return a ``Step``
+that describes it, which the caller executes. A *wait* is a step that changes nothing, and tells the
+user why.
 """
 
 from __future__ import annotations
@@ -40,7 +45,10 @@ def own_members(zone: OneZone, members: tuple[Member, ...]) -> dict[int, Member]
 
 
 def known_size(zone: OneZone, diagnosis: Diagnosis) -> int:
-    """Return how many pods the members need, from the last status if no server answers."""
+    """Return the replica count that gives every member a pod: the highest ordinal plus one.
+
+    If no server reports the members, those in the zone's status are used.
+    """
     ordinals = [*own_members(zone, diagnosis.members)]
     if not diagnosis.members:
         ordinals = [
@@ -55,8 +63,9 @@ def known_size(zone: OneZone, diagnosis: Diagnosis) -> int:
 def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
     """Return the replica count for a StatefulSet that is created or recreated.
 
-    A new zone gets one. Others get as many as they are known to have had, and at least the existing
-    pods: fewer might be no quorum, while pods of non-members do no harm.
+    A new zone gets one, and a hibernated zone only keeps its existing pods. Any other gets enough
+    for its existing pods and for the members in its status, or else for its volumes: fewer might be
+    no quorum, while pods of non-members do no harm.
     """
     if not is_bootstrapped(zone, observed):
         return 1
@@ -84,9 +93,10 @@ def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
 
 
 def lacks_pods(zone: OneZone, diagnosis: Diagnosis, replicas: int) -> bool:
-    """Whether a voter is beyond the replica count, after hibernation or a manual scale-down.
+    """Return True if a StatefulSet with ``replicas`` pods has none for some voter.
 
-    A newly added member has no vote yet, and does not count.
+    That happens after hibernation or a manual scale-down. If no server reports the members, all
+    those in the status count.
     """
     if not diagnosis.members:
         return replicas < known_size(zone, diagnosis)
@@ -178,10 +188,11 @@ def _unfinished(
 
 
 def _grow(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, size: int) -> Step:
-    """Plan to add the next server, or wait for enough healthy voters or its old PVC's deletion.
+    """Plan to register the server with the ordinal ``size``, or return a ``Wait``.
 
-    The healthy voters must be a quorum of the larger zone. The new server counts as healthy,
-    because it votes only once it has caught up.
+    It waits while that server's old PVC is terminating, or while the healthy voters would be no
+    quorum of the larger zone. The new server counts as healthy, because it votes only once it has
+    caught up.
     """
     name = naming.server_name(zone.name, size)
     volume = naming.volume_name(zone.name, size)
@@ -194,7 +205,11 @@ def _grow(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, size: int
 
 
 def _shrink(observed: ObservedZone, diagnosis: Diagnosis, last: Member) -> Step:
-    """Plan to remove ``last``, or wait while it is fenced or the rest have no healthy quorum."""
+    """Plan to remove the member ``last`` from Raft, or return a ``Wait``.
+
+    It waits while that server is fenced (isolated by the user), or while the other voters have no
+    healthy majority.
+    """
     assert diagnosis.leader is not None
     pod = observed.pod(last.name)
     if pod is not None and pod.is_fenced:

@@ -63,7 +63,7 @@ def choose_move(
 def find_delay(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, move: Move, now: datetime
 ) -> str:
-    """Return what a move waits for, as the end of a sentence; empty if it may start now."""
+    """Return when ``move`` may start, such as "once all servers are healthy", or "" for now."""
     voters = {member.name for member in diagnosis.voters}
     unfenced = {pod.name for pod in observed.pods if not pod.is_fenced}
     if (
@@ -98,7 +98,10 @@ def is_move_announced(topology: Topology) -> bool:
 
 
 def has_tried_in_vain(topology: Topology, now: datetime) -> bool:
-    """Whether the last attempt did not help, and another would probably end alike."""
+    """Return True if the last move did not improve the spread, and should not be retried yet.
+
+    A retry needs ``RETRY_AFTER`` to have passed, and a change in the usable nodes.
+    """
     attempt = topology.recorded.attempt if topology.recorded else None
     if attempt is None or is_move_announced(topology) or topology.excess < attempt.excess:
         return False
@@ -107,10 +110,11 @@ def has_tried_in_vain(topology: Topology, now: datetime) -> bool:
 
 
 def _can_move(topology: Topology, server: str, key: str) -> bool:
-    """Return True if a usable node can mount the server's volume without exceeding a limit.
+    """Return True if ``server`` could move to a node where it is not part of a majority.
 
-    There must be three domains of ``key``. If Nodes cannot be read, return True only if the spec
-    requires a spread over ``key``, and a placement is recorded.
+    The node must be usable and able to mount its volume, and the label ``key`` must have at least
+    three domains. If Nodes cannot be read, return True only if the spec requires a spread over
+    ``key``, and the StatefulSet records an earlier placement.
     """
     if not topology.nodes:
         # A zone with a record has been on three nodes before, which is worth one attempt.
@@ -129,7 +133,10 @@ def _can_move(topology: Topology, server: str, key: str) -> bool:
 
 
 def _may_need_one_node(zone: OneZone, observed: ObservedZone, topology: Topology) -> bool:
-    """Whether all servers share a node and a PVC, which may be ReadWriteOnce."""
+    """Return True if all servers run on one node and mount a common PVC.
+
+    That PVC may be ReadWriteOnce, so no server could start on another node.
+    """
     if len({node.name for node in topology.placed.values()}) != 1:
         return False
     live = observed.objects.get(("StatefulSet", zone.name))

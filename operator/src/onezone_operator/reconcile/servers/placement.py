@@ -6,6 +6,8 @@ A *limit* is a topology spread constraint on the number of servers per value of 
 A limit is set once there are three domains and the servers satisfy it, so it strands no volume. It
 stays while nodes come and go, and is lifted only after a server has waited for a node in vain.
 The scheduler enforces it even while the operator is down.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes.
 """
 
 from __future__ import annotations
@@ -62,10 +64,11 @@ class SetPlacement(Step):
 
 
 def initial_placement(zone: OneZone, observed: ObservedZone) -> Placement | None:
-    """Return the placement for a StatefulSet that does not exist yet, or else None.
+    """Return the placement with which a missing StatefulSet should be created.
 
-    It is also None if no limit applies, if an unmounted volume may be tied to a domain, or if more
-    than three volumes are unmounted.
+    Return None if the StatefulSet exists, or no limit applies. Also return None if limits might
+    strand existing volumes: one without a pod may be tied to certain nodes, or more than three have
+    no pod.
     """
     if observed.statefulset is not None:
         return None
@@ -111,10 +114,11 @@ def plan_limits(
 def plan_move(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
 ) -> Step | None:
-    """Plan the next step of moving a server out of a domain with a majority, or return None.
+    """Return the next step that moves a server out of a domain with a majority, or None.
 
-    A leader first transfers leadership. Then the attempt is recorded with its limit, and the pod is
-    deleted.
+    Successive calls transfer leadership if that server leads, record the attempt and its limit on
+    the StatefulSet, and delete the server's pod. None means that no move would help, or that it
+    must wait.
     """
     move = choose_move(zone, observed, diagnosis, now)
     if move is None or find_delay(zone, observed, diagnosis, move, now):
@@ -146,7 +150,10 @@ def _is_steady(observed: ObservedZone, topology: Topology) -> bool:
 
 
 def _choose_keys(topology: Topology, current: Placement, *, is_moving: bool) -> list[str]:
-    """Return the labels whose domains are to be limited."""
+    """Return the node labels that should have a limit; [] for a zone of fewer than three servers.
+
+    While a server is moving or has no node, the labels of the ``current`` placement are kept.
+    """
 
     def is_wanted(key: str) -> bool:
         """Return True if this node label should get or keep a limit."""
@@ -164,7 +171,10 @@ def _choose_keys(topology: Topology, current: Placement, *, is_moving: bool) -> 
 
 
 def _build(topology: Topology, keys: Collection[str], attempt: Attempt | None) -> Placement:
-    """Build the placement that limits those of ``keys`` that the spec permits, with ``attempt``."""
+    """Build a placement with a limit for each node label in ``keys`` that the spec lets us limit.
+
+    ``attempt``, the record of the last try to move a server, is stored in it.
+    """
     ordered = tuple(key for key in limitable_keys(topology.scheduling) if key in keys)
     is_pinned = _is_pinned(topology)
     if not ordered:
@@ -197,7 +207,11 @@ def _is_pinned(topology: Topology) -> bool:
 def _find_overdue_limits(
     topology: Topology, pod: ObservedPod, keys: list[str], now: datetime
 ) -> list[str]:
-    """Return the fewest limits to lift for a pod that has waited long enough for a node."""
+    """Return those of ``keys`` whose limits should be lifted so that ``pod`` can be scheduled.
+
+    The list is as short as possible, and avoids the host name if it can. It is empty unless the pod
+    has waited long enough for a node. If Nodes cannot be read, it has all keys.
+    """
     if not _is_waiting(pod, now) or now - pod.created <= _choose_wait(topology, pod, keys, now):
         return []
     if not topology.nodes:

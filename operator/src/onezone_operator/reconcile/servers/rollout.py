@@ -4,6 +4,9 @@ Pods are deleted, not evicted: the disruption budget would block an eviction exa
 needed. The leader first transfers leadership in a step of its own, so that it can still forward
 calls that arrive on the old route. If the transfer fails, it keeps its pod. A leader that would
 get leadership back at once transfers it only as it stops.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *fenced*
+server keeps running, but is cut off from its zone.
 """
 
 from __future__ import annotations
@@ -28,7 +31,10 @@ BROKEN_AFTER = timedelta(seconds=30)
 
 
 def outdated_pods(observed: ObservedZone) -> tuple[ObservedPod, ...]:
-    """Pods of an older template; none while the StatefulSet's controller is behind."""
+    """Return the pods that were created from an older template, and are not terminating.
+
+    Return () until the StatefulSet's controller has observed the latest template.
+    """
     statefulset = observed.statefulset
     if statefulset is None or not statefulset.is_current or not statefulset.update_revision:
         return ()
@@ -40,10 +46,10 @@ def outdated_pods(observed: ObservedZone) -> tuple[ObservedPod, ...]:
 
 
 def plan_broken_pod(observed: ObservedZone, now: datetime) -> Step | None:
-    """Plan to replace an outdated pod that is neither ready nor answering after ``BROKEN_AFTER``.
+    """Plan to delete an outdated, unfenced pod that is neither ready nor answering, or return None.
 
-    That costs no availability, so it needs no quorum. It is how a zone recovers after most of its
-    servers got a template that cannot run.
+    The pod must be older than ``BROKEN_AFTER``. Replacing it costs no availability, so this needs
+    no quorum. It is how a zone recovers after most of its servers got a template that cannot run.
     """
     for pod in outdated_pods(observed):
         if pod.is_fenced:

@@ -57,7 +57,10 @@ def route_difference(observed: ObservedZone, diagnosis: Diagnosis) -> str | None
 def plan_route(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan to repair a route that has been wrong for ``GRACE``, or return None. Needs a quorum."""
+    """Return the step that points the route at the leader, once it has been wrong for ``GRACE``.
+
+    Otherwise, or if the leader's pod has no address, return None. ``diagnosis`` must have a leader.
+    """
     assert diagnosis.leader is not None
     leader = diagnosis.leader
     pod = observed.pod(leader.name)

@@ -30,10 +30,11 @@ _DOMAINS = {HOSTNAME: "node", AVAILABILITY_ZONE: "availability zone"}
 def judge_spread(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Verdict:
-    """Evaluate ServersSpread, which is False if one node or domain holds a majority of servers.
+    """Evaluate ServersSpread, which is False if one node or domain holds a majority of the servers.
 
-    For a wider kind of domain, such as availability zones, it is only noted if there are fewer than
-    three.
+    If the cluster has fewer than three domains of a wider kind, such as availability zones, a
+    majority in one of them is only mentioned in the message. The condition is Unknown during
+    hibernation, with fewer than three servers, if spreading is off, or while a pod finds no node.
     """
     topology = Topology(zone, observed)
     if zone.spec.hibernated:
@@ -60,7 +61,10 @@ def judge_spread(
 
 
 def note_majority(zone: OneZone, observed: ObservedZone) -> str:
-    """Return a message suffix if one of three or more domains holds a majority, or else ""."""
+    """Return a sentence to append to a status message if a majority shares one failure domain.
+
+    Return "" if none does, or if there are fewer than three servers or three such domains.
+    """
     topology = Topology(zone, observed)
     for key in reversed(domain_keys(topology.scheduling)):
         is_crowded = topology.size >= DOMAINS_MIN and topology.find_majority(key)

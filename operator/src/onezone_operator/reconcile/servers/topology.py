@@ -30,6 +30,9 @@ class Topology:
     """
 
     def __init__(self, zone: OneZone, observed: ObservedZone) -> None:
+        """Index the zone's pods and their nodes, and choose ``size``, the number of servers to
+        spread.
+        """
         self.scheduling = zone.spec.scheduling
         self.nodes = {node.name: node for node in observed.nodes}
         self.recorded = read_placement(observed.objects.get(("StatefulSet", zone.name)))
@@ -51,7 +54,9 @@ class Topology:
 
     @property
     def limit(self) -> int:
-        """The most servers that one domain may hold: half of ``size``, but at least one."""
+        """The most servers that one domain may hold: half of those to spread, rounded down, at
+        least 1.
+        """
         return max(self.size // 2, 1)
 
     @property
@@ -61,7 +66,7 @@ class Topology:
 
     @property
     def replaced(self) -> set[str | None]:
-        """The servers to which a task is giving a new volume."""
+        """The names of the servers whose volumes a running ReplaceServer task is replacing."""
         tasks = self._observed.tasks
         return {
             task.spec.server for task in tasks if task.status.volume_uid and not task.is_finished
@@ -69,7 +74,7 @@ class Topology:
 
     @cached_property
     def eligible(self) -> list[ObservedNode]:
-        """The nodes that are meant for the servers, including those that are cordoned or down."""
+        """The nodes that spec.scheduling allows, including those that are cordoned or down."""
         return [node for node in self.nodes.values() if node.is_eligible(self.scheduling)]
 
     @cached_property
@@ -90,11 +95,16 @@ class Topology:
         )
 
     def has_enough(self, key: str, nodes: Iterable[ObservedNode]) -> bool:
-        """Return True if ``nodes`` and the servers' own span at least three domains of ``key``."""
+        """Return True if ``nodes`` plus the servers' current nodes have three or more values of
+        ``key``.
+        """
         return count_domains(key, [*nodes, *self.placed.values()]) >= DOMAINS_MIN
 
     def servers_beside(self, node: ObservedNode, key: str) -> list[str]:
-        """Return the servers in a node's domain; none if it lacks the label."""
+        """Return the servers whose nodes have the same value of the label ``key`` as ``node``.
+
+        Return [] if ``node`` lacks that label.
+        """
         return [
             server
             for server, other in self.placed.items()
@@ -113,7 +123,10 @@ class Topology:
         )
 
     def find_obstacles(self, server: str, node: ObservedNode, keys: Iterable[str]) -> list[str]:
-        """Return those of the keys whose limit keeps a server off a node."""
+        """Return the labels in ``keys`` whose limits would keep ``server`` off ``node``.
+
+        That is so if the node lacks the label, or if other servers already fill its domain.
+        """
         return [
             key
             for key in keys
@@ -139,9 +152,10 @@ class Topology:
         return bool(reachable) and min(reachable) > min(load for load, _ in loads)
 
     def has_node_for(self, server: str) -> bool:
-        """Whether a node could take this server with a new volume, and not get a majority.
+        """Return True if some usable node could run ``server`` with a new volume.
 
-        True if Nodes cannot be read.
+        If spec.scheduling.spread is Required, that node must not end up with a majority. Also
+        return True if Nodes cannot be read.
         """
         keys = [HOSTNAME] if self.scheduling.spread == "Required" else []
         return not self.nodes or any(
@@ -150,5 +164,5 @@ class Topology:
 
 
 def count_domains(key: str, nodes: Iterable[ObservedNode]) -> int:
-    """Count the values of a label among nodes."""
+    """Return the number of distinct values of the label ``key`` among ``nodes``."""
     return len({node.labels[key] for node in nodes if key in node.labels})
