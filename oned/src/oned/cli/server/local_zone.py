@@ -57,7 +57,9 @@ Status = dict[str, Any]
 
 
 def leads(status: Status) -> bool:
-    """Whether a server serves as leader, or solo."""
+    """Return True if a server's ``/status`` says that it serves calls, as leader or
+    unreplicated.
+    """
     return bool(status.get("serving")) and status.get("state") in {"leader", "solo"}
 
 
@@ -164,7 +166,13 @@ class LocalZone:
         election_timeout_ms: int | None,
         tls: bool = False,
     ) -> None:
-        """Create what is missing: the CA, credentials, and directories for ``count`` servers."""
+        """Create the zone's missing files, and fill ``self.servers`` with at least ``count``
+        servers.
+
+        The files are the CA, one_auth, one_key, the SSH key, and each server's directory with its
+        oned.conf and certificates. The other arguments apply only to new servers. No process is
+        started.
+        """
         authority_directory = self.directory / "authority"
         if (authority_directory / pki.AUTHORITY_KEY).exists():
             authority = pki.load_authority(authority_directory)
@@ -271,8 +279,8 @@ class LocalZone:
         """Wait until a server serves as leader, and return its name and status.
 
         Raises:
-            ServerFailed: a server's process has ended, or there is no leader in time. In that case
-                the log is the first server's.
+            ServerFailed: a server's process has ended, or there is no leader in time. After a
+                timeout, the error quotes the first server's log.
         """
         deadline = time.monotonic() + WAIT_SECONDS
         while time.monotonic() < deadline:
@@ -325,10 +333,10 @@ class LocalZone:
                 time.sleep(POLL_SECONDS)
 
     def wait_until_voter(self, name: str) -> None:
-        """Wait until the zone counts a server in its quorum and the server knows a leader.
+        """Wait until the server ``name`` is a voter and follows a leader, and record its ID.
 
         Raises:
-            ServerFailed: not in time.
+            ServerFailed: a server's process ended, or the time is up.
         """
         server = self.servers[name]
         pid = self.entries[name].pid

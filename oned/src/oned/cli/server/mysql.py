@@ -40,7 +40,10 @@ _DUMPS = (
 
 
 def mysql_options(function: F) -> F:
-    """Add OpenNebula's MySQL options to a command. They are ignored, with a notice."""
+    """Add OpenNebula's MySQL options to a command. They are ignored, with a notice.
+
+    ``--verbose`` is added too and has no effect, and ``--federated`` is refused.
+    """
 
     @click.option("-v", "--verbose", is_flag=True, help="Verbose mode")
     @click.option("--federated", is_flag=True, help="Refused: a backup always holds all tables")
@@ -81,14 +84,10 @@ def _parameter(names: tuple[str, ...]) -> str:
 
 
 def refuse_dump(location: str, path: Path) -> None:
-    """Refuse a dump or a database that was given as a backup, and say what it is.
+    """Raise ``StorageError`` if the file at ``path`` is an SQL dump or an SQLite database.
 
-    Args:
-        location: its name, for the message.
-        path: where it can be read.
-
-    Raises:
-        StorageError: it is not a backup.
+    Users mistake these for backups. Any other file passes. ``location`` names the file in the
+    message.
     """
     with path.open("rb") as file:
         head = file.read(_HEAD_BYTES)

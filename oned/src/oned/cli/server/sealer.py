@@ -37,7 +37,10 @@ def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export
     manifest = deposits.build_manifest(Layout(*settings(config_path)))
 
     def describe(store: Store) -> None:
-        """Copy the restored database's zone UUID, applied index and origin into the manifest."""
+        """Record in the backup's metadata (``manifest``) which data the restored ``store`` holds.
+
+        That is the zone's UUID, the last applied log index, and the origin of the zone's history.
+        """
         manifest.zone_uuid = store.state.zone_uuid
         manifest.index = store.state.applied
         manifest.origin = Name.of(manifest.zone_uuid, zone_history.read(store)).origin
@@ -54,9 +57,11 @@ def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export
 
 
 def main() -> int:
-    """Seal a backup, print its description as JSON for ``export.run``, and return the exit code.
+    """Seal a backup at low priority, print the result as JSON, and return the exit code.
 
-    The arguments are oned.conf, the plain file, the sealed file, and perhaps "started".
+    The command line has the paths of oned.conf, the plain backup and the sealed file to write. A
+    further word "started" also tests the backup with a temporary server. The server that runs this
+    reads the JSON in ``export.run``.
     """
     config_path, plain, target = map(Path, sys.argv[1:4])
     os.nice(export.NICE)

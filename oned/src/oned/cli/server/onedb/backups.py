@@ -201,9 +201,10 @@ def write_backup(  # noqa: PLR0917 - an option each
 
 
 def _seals(database: Path | None, config_path: Path) -> bool:
-    """Return True if the backup is to be sealed: the server has a key, and it is its database.
+    """Return True if a backup of ``database`` (None: this server's own) is to be sealed.
 
-    If only the database is another one, a warning is printed.
+    That needs a sealing key on this server. Even with a key, any other database is not sealed, and
+    a warning says so.
     """
     if not Keyring.of(config_path).seals():
         return False
@@ -216,8 +217,10 @@ def _seals(database: Path | None, config_path: Path) -> bool:
 def _download(server: str, path: Path, form: str, deposit: str, *, require_current: bool) -> Export:
     """Download a backup from ``server`` to ``path``, and return its header, checksum and size.
 
-    ``form`` and ``deposit`` control sealing, as in ``Client.fetch_backup``. A backup that may be
-    outdated causes a warning, or with ``require_current`` raises ``Outdated``.
+    ``form`` is "plain" for an unsealed backup, "" to seal it if the server has a key, or "started"
+    to also test it with a temporary server before sealing. ``deposit``, if not empty, names an
+    encrypted file that the sealed backup must include. A backup that may be outdated causes a
+    warning, or with ``require_current`` raises ``Outdated``.
     """
     client = client_from_environment(os.environ, server, find_session(os.environ))
     client.wait_until_reachable(_reach_seconds(os.environ))
