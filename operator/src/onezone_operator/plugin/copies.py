@@ -13,7 +13,12 @@ from onezone_operator.models.observed import Manifest
 def restored_zone(
     zone: Manifest, name: str, source: dict[str, Any], *, inactive: bool = False
 ) -> Manifest:
-    """Return a copy of the OneZone with another name, which starts from a backup.
+    """Return the manifest of a new OneZone ``name``, which copies ``zone`` and starts from a
+    backup.
+
+    ``source`` names the backup or the point in the archive, and becomes ``spec.bootstrap.restore``.
+    The copy lacks the original's fixed addresses, and its scheduled backups are suspended. With
+    ``inactive``, it leaves the hosts alone.
 
     Raises:
         Invalid: the zone has no storage in which to find the source.
@@ -46,10 +51,11 @@ def restored_zone(
 
 
 def _spec_of_copy(spec: Manifest, *, inactive: bool) -> Manifest:
-    """Return the spec for a copy of a zone, which is neither paused nor hibernated.
+    """Return ``spec`` without what a copy must not inherit, and with its backups suspended.
 
-    Unless the copy is ``inactive``, it keeps an ``endpoint`` that has no annotations, but without
-    its fixed address and node port.
+    That is ``paused``, ``hibernated``, ``standby.promote``, and the fields that claim a name, an
+    address or a port. ``endpoint`` is kept, without its fixed address and node port, only if it has
+    no annotations and the copy is not ``inactive``.
     """
     copy = without(spec_of_copy(spec), [("hibernated",), ("paused",)])
     endpoint = spec.get("endpoint")

@@ -91,7 +91,11 @@ async def preview(kube: KubeReader, checked: Sequence[Manifest]) -> list[Preview
 
 
 def _parse(checked: Manifest) -> AnyFixture:
-    """Parse a fixture, with the finalizer that the operator would set first."""
+    """Parse a fixture's manifest, or raise ``Invalid``.
+
+    With ``deletionPolicy: Delete`` it gets the operator's finalizer, so that its plan does not
+    begin with adding that. Other finalizers are dropped.
+    """
     is_needed = checked["spec"].get("deletionPolicy") == "Delete"
     metadata = checked["metadata"] | {"finalizers": [naming.FIXTURE_FINALIZER] if is_needed else []}
     try:

@@ -1,7 +1,9 @@
 """Implements ``kubectl onezone reclaim``: ``onezone reclaim`` through the pod proxy.
 
-After a restore, the zone compares its database with its hosts and datastores. To *reclaim* a VM is
-to update the database with what was found there. ``mode`` is "", "force" or "dismiss".
+After a restore, the zone compares its database with its hosts and datastores, and waits until each
+has answered or is *given up*. To *reclaim* a VM, or take it in, is to update the database with what
+was found there. ``mode`` is "", "force" (even if the VM's host differs) or "dismiss" (keep the
+database as it is, and unlock the VM).
 """
 
 from __future__ import annotations
@@ -94,6 +96,10 @@ class _Leader:
     """Makes calls that are safe to repeat, and follows a failover for up to ``seconds``."""
 
     def __init__(self, kube: KubeReader, namespace: str, zone: str, seconds: float) -> None:
+        """Prepare calls to the zone's leader.
+
+        ``seconds`` limits each call's retries, and each wait.
+        """
         self.zone = zone
         self._kube = kube
         self._namespace = namespace
@@ -136,7 +142,10 @@ class _Leader:
 
 
 async def _give_up(leader: _Leader, names: tuple[str, ...], *, confirm: bool) -> None:
-    """End the zone's wait for these hosts or datastores, if that is confirmed."""
+    """Tell the zone to stop waiting for the hosts or datastores ``names``.
+
+    Prints a warning first, and goes on only with ``confirm`` or if the user agrees on a terminal.
+    """
     click.echo(
         f"Guests that still run on {', '.join(names)} could run twice, or lose their addresses."
     )
@@ -157,7 +166,8 @@ def _is_confirmed(*, confirm: bool) -> bool:
 async def _review(leader: _Leader, vm: int | None, mode: str, *, confirm: bool) -> bool:
     """Print the differences of one VM or of all, and reclaim the VMs if that is confirmed.
 
-    Return False if, despite a confirmation, a VM still differs or the comparison is incomplete.
+    Return False if, despite a confirmation, a VM still differs or, when ``vm`` is None, the
+    comparison is incomplete.
     """
     listing = await leader.wait_for_comparison()
     listed = (*listing.iterfind("VM/ID"), *listing.iterfind("BACKUPS/VM_ID"))
@@ -217,7 +227,11 @@ def _show(zone: str, answer: ET.Element) -> str:
 
 
 def _show_sources(zone: str, listing: ET.Element) -> bool:
-    """Print the hosts and datastores that are not compared. Return True if none is awaited."""
+    """Print the hosts and datastores that the zone has not compared with its database.
+
+    ``listing`` is the answer of ``one.zone.differences``. Return True if it says that the
+    comparison is complete.
+    """
     for source in listing.iterfind("SOURCE"):
         kind, name, status, error = map(source.findtext, ("KIND", "NAME", "STATUS", "ERROR"))
         _say(zone, f"Not compared: {kind} {name} ({status}){f': {error}' if error else ''}")

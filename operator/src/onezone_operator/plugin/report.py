@@ -74,9 +74,10 @@ def build_files(
 
 
 def secret_values(secrets: Iterable[Manifest]) -> frozenset[bytes]:
-    """Return the strings to redact: each value as it is, as base64, and line by line.
+    """Return the strings to redact: each Secret value, its base64 form, and its long lines.
 
-    Certificates are public. The password of ``user:password`` is also redacted on its own.
+    The password in oneadmin's ``user:password`` is also listed on its own. Certificates are left
+    out, because they are public, as are strings shorter than ``SECRET_MIN``.
     """
     values: set[bytes] = set()
     for secret in secrets:
@@ -95,7 +96,10 @@ def secret_values(secrets: Iterable[Manifest]) -> frozenset[bytes]:
 
 
 def clean(files: Mapping[str, bytes], values: frozenset[bytes]) -> Cleaned:
-    """Redact all values, and check again. A file that still contains one is emptied."""
+    """Return ``files`` with each of ``values`` replaced by ``[***]``, and the counts by file.
+
+    A file that still contains a value afterwards is replaced entirely.
+    """
     cleaned: dict[str, bytes] = {}
     removed: dict[str, int] = {}
     longest_first = sorted(values, key=len, reverse=True)
@@ -115,9 +119,10 @@ def clean(files: Mapping[str, bytes], values: frozenset[bytes]) -> Cleaned:
 
 
 def proof(cleaned: Cleaned, secrets: int, *, is_blind: bool) -> str:
-    """Return a message that says how many values of ``secrets`` Secrets were redacted, and where.
+    """Return a message for the user that says how many values were redacted, and in which files.
 
-    With ``is_blind``, the Secrets could not be read, and the message warns of that instead.
+    ``secrets`` is the number of Secrets whose values were searched for. With ``is_blind``, the
+    Secrets could not be read, and the message warns of that instead.
     """
     files = len(cleaned.files)
     taken = sum(cleaned.removed.values())

@@ -78,7 +78,11 @@ def seal(
 
 
 def _read(path: Path) -> str:
-    """Read a recovery key's file. Raise ``UsageError`` if that fails, or the path is a key."""
+    """Return the text of a recovery key's file.
+
+    Raises ``UsageError`` if it cannot be read, or if the user passed the key itself instead of a
+    path.
+    """
     if path.name.upper().startswith("AGE-SECRET-KEY-"):
         raise click.UsageError("give the recovery key as the name of its file, not as text")
     try:
