@@ -63,6 +63,10 @@ class ZoneClient:
         call_seconds: float,
         may_write: Callable[[], None] = lambda: None,
     ) -> None:
+        """Set the timeouts of ``/status`` and of XML-RPC calls.
+
+        ``may_write`` is called before each XML-RPC call, and raises to prevent it.
+        """
         self._may_write = may_write
         self._status_timeout = aiohttp.ClientTimeout(total=status_seconds)
         self._call_timeout = aiohttp.ClientTimeout(total=call_seconds)
@@ -114,6 +118,7 @@ class ZoneClient:
     async def add_server(
         self, address: ApiAddress, session: str, *, name: str, endpoint: str, peer: str
     ) -> None:
+        """Add a Raft learner, with the API URL ``endpoint`` and the Raft address ``peer``."""
         template = build_server_template(name=name, endpoint=endpoint, peer=peer)
         await self._call(address, "one.zone.addserver", session, address.zone_id, template)
 
@@ -178,7 +183,7 @@ class ZoneClient:
         await self._call(address, "one.zone.promote", session, address.zone_id, mode)
 
     async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:
-        """Make any XML-RPC call, and return its value. The response may have ``POOL_BYTES_MAX``."""
+        """Make any XML-RPC call, and return its value. Accept up to ``POOL_BYTES_MAX`` bytes."""
         return await self._call(address, method, *parameters, most=POOL_BYTES_MAX)
 
     async def _read_report(self, address: str) -> ServerReport:
@@ -194,8 +199,9 @@ class ZoneClient:
     async def _call(
         self, address: ApiAddress, method: str, *parameters: Parameter, most: int = _ANSWER_MAX
     ) -> Any:
-        """Make an XML-RPC call if ``may_write`` allows it, and return its value.
+        """Make an XML-RPC call, and return its value.
 
+        The callback ``may_write`` runs first, and raises if this process must not make changes.
         ``most`` is the largest accepted response, in bytes.
         """
         self._may_write()

@@ -59,15 +59,21 @@ def decode_answer(body: bytes, headers: Mapping[str, str] | None = None) -> Any:
 
 
 def build_server_template(*, name: str, endpoint: str, peer: str) -> str:
-    """Build the SERVER vector for addserver. Kubernetes names need no escaping."""
+    """Return the text ``SERVER = [ ... ]`` that ``one.zone.addserver`` takes.
+
+    Nothing is escaped, because the values are made of Kubernetes names.
+    """
     return f'SERVER = [ NAME = "{name}", ENDPOINT = "{endpoint}", ENDPOINT_PEER = "{peer}" ]'
 
 
 def parse_companion_access(zones: Any, user: Any, zone_id: int) -> ZoneAnswer:
-    """Read the answers of ``one.zonepool.info`` and ``one.serveradmin.info`` of zone ``zone_id``.
+    """Parse the zones' endpoints and serveradmin's credentials, which FireEdge and OneFlow need.
+
+    ``zones`` is the XML from ``one.zonepool.info``, and ``user`` that from
+    ``one.serveradmin.info``.
 
     Raises:
-        ZoneError: one of them is malformed.
+        ZoneError: a document is malformed, or ``zones`` lacks the server's own zone ``zone_id``.
     """
     try:
         pool, account = (ET.fromstring(xml) for xml in (zones, user))  # noqa: S314 - expat limits
@@ -238,6 +244,7 @@ def _parse_member(data: Any) -> Member:
 
 
 def _parse_level(data: Any) -> ReportedLevel:
+    """Parse the section "level" of ``/status``: the current and the supported storage format."""
     return ReportedLevel(
         zone=_typed(data["zone"], int),
         known=_typed(data["known"], int),

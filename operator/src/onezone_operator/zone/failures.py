@@ -31,7 +31,11 @@ _WORDING: tuple[tuple[str, type[ZoneFailure]], ...] = (
 
 
 def build_failure(text: str, code: int, headers: Mapping[str, str]) -> ZoneFailure:
-    """Build the error for a reply. A kind from a later release counts as an unknown outcome."""
+    """Return the exception for a failed reply with the message ``text`` and the error ``code``.
+
+    The kind in ``headers`` selects the class, and an unrecognized one gives ``ZoneOutcomeUnknown``.
+    Without that header, the class is guessed from ``text``.
+    """
     named = headers.get(KIND_HEADER)
     kind = _guess_kind(text) if named is None else _KINDS.get(named, ZoneOutcomeUnknown)
     return kind(text, code, unquote(headers.get(ATTRIBUTE_HEADER, "")))

@@ -1,4 +1,8 @@
-"""The operator's interface to a zone's servers."""
+"""The operator's interface to a zone's servers.
+
+A *zone* is a Raft cluster of OpenNebula servers. ``address`` is the server to call, and ``session``
+is the caller's "user:password".
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,10 @@ class ZoneApi(Protocol):
     """Calls to servers at their pods' addresses. Each call has a timeout."""
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
-        """Read ``/status`` concurrently, from name → address. Omit servers that do not answer."""
+        """Read ``/status`` concurrently from each server in ``addresses`` (name → IP address).
+
+        Return the reports by name, without the servers that do not answer.
+        """
         ...
 
     async def read_companion_access(self, address: ApiAddress, session: str) -> ZoneAnswer:
@@ -66,7 +73,10 @@ class ZoneApi(Protocol):
     async def keep_leader(
         self, address: ApiAddress, session: str, *, server_id: int, despite: Sequence[str]
     ) -> None:
-        """Make a server the leader, and keep it so despite these faults. It may lead already."""
+        """Make server ``server_id`` the leader, and pin it despite the faults named in ``despite``.
+
+        The server may already be the leader.
+        """
         ...
 
     async def release_leader(self, address: ApiAddress, session: str) -> None:
@@ -98,7 +108,10 @@ class ObjectApi(Protocol):
     """What the reconciliation of fixtures needs from the servers."""
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
-        """Read ``/status`` concurrently, from name → address. Omit servers that do not answer."""
+        """Read ``/status`` concurrently from each server in ``addresses`` (name → IP address).
+
+        Return the reports by name, without the servers that do not answer.
+        """
         ...
 
     async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:

@@ -62,7 +62,12 @@ class ZoneObjects:
         return Pool(await self._list(call(f"{noun}pool.info", *everything)))
 
     async def read(self, noun: str, oid: int) -> ZoneObject | None:
-        """Read one object as its list shows it; None if it does not exist."""
+        """Read the object of type ``noun`` with the ID ``oid``, in the form that it has in its
+        pool.
+
+        Return None if it does not exist, or is a terminated VM. A VM, network, image, template or
+        security group that the user cannot see also gives None.
+        """
         if noun == "vm":
             return next(iter(await self.read_vms([oid])), None)
         if noun in _FILTERED:

@@ -1,4 +1,8 @@
-"""Reads the VMs that OneVM resources refer to, by ID or name. A zone may have too many to list."""
+"""Reads the VMs that OneVM resources refer to, by ID or name. A zone may have too many to list.
+
+A ``Search`` collects in ``found`` the IDs of one user's VMs that have one of the wanted names. Its
+``last_id`` is the highest VM ID that it has seen.
+"""
 
 from __future__ import annotations
 

@@ -145,7 +145,11 @@ def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
 
 
 def _running(observed: ObservedZone, live: Manifest) -> list[Version]:
-    """Return the oldest and newest reported versions, or else that of ``live``'s image, if any."""
+    """Return the oldest and the newest version that the servers report.
+
+    If none reports one, return only the version in the image tag of the StatefulSet ``live``, or
+    [].
+    """
     reported = [_release(report) for report in observed.reports.values()]
     known = sorted(version for version in reported if version is not None)
     if known:
@@ -155,13 +159,20 @@ def _running(observed: ObservedZone, live: Manifest) -> list[Version]:
 
 
 def _release(report: ServerReport) -> Version | None:
-    """The release that a server runs. Unlike 0.1, release 0.2 reports a zone level."""
+    """Return the version that a server runs, or None if its report has no valid one.
+
+    Releases 0.1 and 0.2 both report "0.1.0". They are told apart by ``report.level``, which only
+    0.2 has.
+    """
     version = Version.parse(report.version)
     return _RELEASE_0_2 if version == _AMBIGUOUS and report.level is not None else version
 
 
 def _is_patch(observed: ObservedZone, wanted: Version) -> bool:
-    """Whether all servers report the wanted minor version, as 0.2 does for a tag of 0.1.x."""
+    """Return True if servers report versions, all with the major and minor number of ``wanted``.
+
+    Release 0.2 reports 0.1.0, so it matches a tag of 0.1.x.
+    """
     reported = [Version.parse(report.version) for report in observed.reports.values()]
     return {(version.major, version.minor) for version in reported if version} == {
         (wanted.major, wanted.minor)

@@ -7,6 +7,9 @@ the spec means an unfinished change, and the volumes show how far it has got.
 
 A new storage class, or a size to which Kubernetes refuses to expand, only changes the template.
 Servers get it when they are replaced (OneZoneTask ReplaceServer).
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
+is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations
@@ -137,9 +140,10 @@ def _shrink_refusal(
 
 
 def _refusal(zone: OneZone, observed: ObservedZone) -> str:
-    """Return why Kubernetes refused to expand a volume, just now or by the status; else "".
+    """Return the message that Kubernetes has refused to expand a volume, or "" if it has not.
 
-    A refusal in the status applies only to the spec's generation that caused it.
+    The refusal is from this reconciliation, or from the condition VolumesInSync if the spec has not
+    changed since.
     """
     if observed.refusal:
         return f"{observed.refusal}. {_ADVICE}"
@@ -158,10 +162,11 @@ def plan_terminating_stateful_set(zone: OneZone, observed: ObservedZone) -> Step
 
 
 def plan_full_volume(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step | None:
-    """Plan to expand a full server's volume, if the spec's size is larger. Otherwise return None.
+    """Plan to expand the volume of a server whose disk is full, if the spec's size is larger.
 
-    That server is out of service anyway, so this waits for neither a quorum nor other servers. Full
-    disks may be the reason why there is no quorum.
+    Return None if there is no such volume, its expansion is already requested, or a refused
+    expansion may not be retried yet. That server is out of service anyway, so this waits for
+    neither a quorum nor other servers. Full disks may be the reason why there is no quorum.
     """
     if _refusal(zone, observed) and not observed.asks_again:
         return None
@@ -176,10 +181,11 @@ def plan_full_volume(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 def plan_volumes(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """Plan the next step towards the spec's size and storage class, if any.
+    """Plan to expand the next PVC or to recreate the StatefulSet, or return a ``Wait`` or None.
 
-    All servers must be healthy, so that a storage failure costs one server at most. Nothing is
-    restarted, so no maintenance window is needed.
+    The wait reports a change in progress, or a refused one. Return None if nothing has to change,
+    or unless all servers are healthy, so that a storage failure costs one server at most. Nothing
+    is restarted, so no maintenance window is needed.
     """
     volumes = _servers_volumes(zone, observed, diagnosis)
     statefulset = observed.statefulset
