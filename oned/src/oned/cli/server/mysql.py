@@ -42,7 +42,8 @@ _DUMPS = (
 def mysql_options(function: F) -> F:
     """Add OpenNebula's MySQL options to a command. They are ignored, with a notice.
 
-    ``--verbose`` is added too and has no effect, and ``--federated`` is refused.
+    This also adds ``--verbose``, which the command can read from click's context, and
+    ``--federated``, which is refused.
     """
 
     @click.option("-v", "--verbose", is_flag=True, help="Verbose mode")

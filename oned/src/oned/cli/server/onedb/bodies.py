@@ -48,7 +48,7 @@ def _one(client: Client, kind: str, oid: int) -> str:
 
 
 def _parse(text: str, subject: str) -> Element:
-    """Parse XML, or raise a ``ClickException`` that calls the text ``subject``."""
+    """Parse ``text`` as XML. If it is invalid, raise ``ClickException``: "<subject> is not XML"."""
     try:
         return etree.fromstring(re.sub(r"^\s*<\?xml.*?\?>", "", text), _PARSER)
     except etree.XMLSyntaxError as error:
@@ -90,9 +90,10 @@ def _elements(root: Element, xpath: str) -> list[Element]:
 
 
 def _filter(xpath: str | None, expression: str | None) -> Callable[[Element], bool]:
-    """Return a test of a body for ``expression``, such as ``STATE>3``, or else for ``xpath``.
+    """Return a predicate that tells whether an object's XML matches a filter.
 
-    Without either, every body passes. A malformed expression is a usage error.
+    The filter is the comparison ``expression``, such as ``STATE>3``, or without one ``xpath``.
+    Without either, every object matches. A malformed expression is a usage error.
     """
     if expression is None:
         return lambda root: xpath is None or bool(_evaluate(root, xpath))

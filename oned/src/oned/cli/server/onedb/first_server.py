@@ -43,6 +43,11 @@ class FirstServer:
     """
 
     def __init__(self, config_path: Path, changes: Replacements, *, inactive: bool) -> None:
+        """Prepare a restore on the machine whose oned.conf is at ``config_path``.
+
+        Files are written through ``changes``, which can roll them back. With ``inactive``, the zone
+        will contact no host until it is activated.
+        """
         self._config_path = config_path.absolute()
         self._changes = changes
         self._inactive = inactive
@@ -83,17 +88,21 @@ class FirstServer:
         adopt_server_variables(self._config_path)
 
     def keep_recovery_key(self, keyring: Keyring) -> None:
-        """Save the key that decrypts the archive, so that a standby's server can read it."""
+        """Write the recovery key into the keyring's folder on this machine.
+
+        A standby zone needs that key to decrypt the archived log of the zone that it follows.
+        """
         path = Path(keyring.folder, keys.RECOVERY_KEY)
         key = File(keyring.recovery_key("the archive").text().encode(), deposits.MODE, True)
         self._changes.put(path, key, self.machine().owner())
         self._notes.append(f"The standby keeps the recovery key in {path}.")
 
     def rebuild(self, store: Store, also: Change) -> None:
-        """Rewrite the restored ``store`` with this server as its only member, and apply ``also``.
+        """Rewrite the restored database ``store`` so that this server is the zone's only member.
 
-        A machine that needs a certificate first gets one, and a login. oneadmin gets the password
-        in one_auth, if that file exists. See ``restoring.Rebuild``.
+        ``also`` holds further database changes to apply. If the machine lacks the certificate that
+        it needs, its login and certificate are created first. oneadmin gets the password in
+        one_auth, if that file exists.
         """
         machine = self.machine()
         machine = replace(machine, environment=credentials.locate(machine, store, self._author))

@@ -206,7 +206,10 @@ def _repair(client: Client, scratch: Path, location: str | None, *, force: bool)
     client.call("one.zone.repair", "", "[]")  # Fail early if the caller may not repair.
 
     def check_leader() -> _Result:
-        """Check a fresh copy of the leader's data. Store the first as the backup, if requested."""
+        """Download a fresh copy of the leader's data, check it, and return the result.
+
+        With ``--backup``, the first copy that is downloaded is also stored there.
+        """
         nonlocal location
         with _copy(_leader(client), scratch) as (fetched, copy):
             if location:
@@ -237,6 +240,11 @@ class _Sender:
     """Sends the repairs from one check. The next check finds any that were not sent."""
 
     def __init__(self, client: Client, token: str) -> None:
+        """Prepare to send the repairs from one check of the database.
+
+        ``token`` is the repair token that the check read. Each ``one.zone.repair`` call passes it,
+        and returns the one for the next call.
+        """
         self._client = client
         self._token = token
         self.applied = self.refused = 0
@@ -251,9 +259,10 @@ class _Sender:
             time.sleep(outages.POLL_SECONDS)
 
     def _send(self, batch: Sequence[tuple[Finding, Repair]]) -> None:
-        """Send one batch, print the outcome, and update ``applied``, ``refused`` and the token.
+        """Send a batch of repairs to the leader, and print and count the applied and refused ones.
 
-        If the zone refuses a batch, its repairs are sent again one by one.
+        If the zone refuses the batch, its repairs are sent again one by one. The token in the
+        answer is saved for the next call.
         """
         text = msgspec.json.encode([repair for _, repair in batch]).decode()
         try:

@@ -104,7 +104,11 @@ recovery_key_option = click.option(
 def open_backup(
     location: str, directory: str, keyring: Keyring
 ) -> tuple[Path, backups.Manifest | None]:
-    """Fetch a backup and unseal it. Return the plain file, and the manifest if it was sealed."""
+    """Fetch a backup into ``directory``, and decrypt it with ``keyring`` if it is sealed.
+
+    Return the path of the plain backup, and a sealed backup's manifest (the zone's keys and
+    settings) or None. The manifest's warnings are printed.
+    """
     from oned.storage.sealed import backups  # noqa: PLC0415 (--help needs no storage)
 
     path = fetch_backup(location, directory)

@@ -105,10 +105,10 @@ def import_database(**given: Any) -> int:
 
 
 def _run(options: _Options) -> Report:
-    """Convert the source, and return the report.
+    """Convert OpenNebula's database, write the new zone, and return the import's report.
 
-    The result is written unless this is a dry run, the import is refused, or ``--approve`` has
-    another digest.
+    The zone becomes this server's database, or with ``--to`` a backup. Nothing is written in a dry
+    run, if the import is refused, or if the report's digest differs from ``--approve``.
     """
     from oned.importing import conversion, key_check
 
@@ -169,8 +169,9 @@ def _has_other_key(path: Path, key: str) -> bool:
 def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
     """Write the converted zone as a backup to the temporary ``path``, and install it.
 
-    With ``--to``, the backup is stored there. Otherwise it is restored as this server's database,
-    and ``key`` is installed as one_key.
+    With ``--to``, the backup is stored at that location. Otherwise it is restored as this server's
+    database, and ``key`` is installed as one_key. With ``--force``, an existing database or a
+    different one_key is renamed first. A random one_key is created if there is none.
     """
     from oned.server import forced_bootstrap
     from oned.storage import backup
@@ -185,7 +186,11 @@ def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
     name = str(int(time.time()))
 
     def finish(store: Any) -> None:
-        """Make this server the zone's only member, and install one_key, renaming another key."""
+        """Make this server the only member of the zone in ``store``, and install one_key.
+
+        An existing one_key that differs from the imported key is renamed. If neither the import nor
+        the machine has a key, a random one is created.
+        """
         forced_bootstrap.rebuild(store, config, environment)
         if _has_other_key(environment.key_file, key):
             environment.key_file.rename(f"{environment.key_file}.replaced-{name}")
@@ -211,7 +216,11 @@ class _Progress:
         self._last = time.monotonic()
 
     def __call__(self, what: str, done: int, total: int) -> None:
-        """Print how many of ``what`` are done, if a line is due. Always print for "source"."""
+        """Print that ``done`` of ``total`` items of the kind ``what`` are processed.
+
+        At most one line is printed every ``PROGRESS_SECONDS``. The special kind "source" always
+        prints "Reading the source".
+        """
         if what == "source":
             echo("Reading the source", err=True)
         elif time.monotonic() - self._last >= PROGRESS_SECONDS:

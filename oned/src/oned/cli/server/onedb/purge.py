@@ -33,9 +33,11 @@ def _purge(
     end: datetime | None,
     vm_id: int = _ALL_VMS,
 ) -> int:
-    """Delete the data of ``kind`` from a period, in batches, and return the number deleted.
+    """Delete old data from a period through the API, and return the number of deleted items.
 
-    The period defaults to everything until now. Batches after the first are retried in an outage.
+    ``kind`` is "done" (terminated VMs), "history", "history-by-creation" or "accounting". The
+    period defaults to everything until now. The leader deletes in batches, and those after the
+    first are retried in an outage.
     """
     session = Session(partial(live.connect, endpoint))
     progress = live.Progress()
