@@ -1,4 +1,8 @@
-"""Renders the output of ``status`` and ``explain``. Pure."""
+"""Renders the output of ``status`` and ``explain``. Pure.
+
+A *step* is one action of the operator, and a *forecast* is the steps that it is predicted to take.
+A *fixture* is a Kubernetes resource, such as a OneHost, that declares one object of a zone.
+"""
 
 from __future__ import annotations
 
@@ -170,7 +174,11 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
 
 
 def _level(level: LevelStatus | None) -> str | None:
-    """Describe the zone's feature level, whether it is held, and servers of older releases."""
+    """Return the text for the zone's feature level, or None if that is unknown.
+
+    The level is a number that decides which features all servers use. The text also has the latest
+    available level, "held" if raising it is blocked, and the servers that run an older release.
+    """
     if level is None:
         return None
     parts = [str(level.current)]
@@ -198,7 +206,11 @@ def _federation(zone: OneZoneStatus) -> str | None:
 
 
 def _standby(standby: ReportedStandby | None) -> str | None:
-    """Describe how far a standby zone is behind its primary, and any problem. None otherwise."""
+    """Return a text with a standby zone's lag behind its primary, and any problem.
+
+    A standby is a zone that follows another, for disaster recovery. For other zones, ``standby``
+    and the result are None.
+    """
     if standby is None:
         return None
     state = standby.error or ("it has handed over" if standby.is_handed_over else "")
@@ -207,7 +219,7 @@ def _standby(standby: ReportedStandby | None) -> str | None:
 
 
 def _refused(observed: ObservedZone, server: str) -> str | None:
-    """Return the first reported reason why a server's data is rejected."""
+    """Return the reason why a server reports that ``server``'s data is not the zone's, or None."""
     members = (member for report in observed.reports.values() for member in report.members)
     return next((m.refused for m in members if m.name == server and m.refused), None)
 
@@ -299,7 +311,11 @@ def render_table(view: ZoneView) -> str:
 
 
 def render_forecast(steps: Sequence[Step]) -> str:
-    """Number the steps, and say how the forecast ends."""
+    """Format ``steps`` as a numbered list, with a last line that says what would follow.
+
+    That is the zone's final state, what the operator would wait for, or that the forecast was cut
+    off.
+    """
     *changes, last = steps
     if len(steps) == STEPS_MAX:
         changes = list(steps)

@@ -62,9 +62,11 @@ def fits_only_in_place(quotas: Iterable[Manifest], *, old: Manifest, new: Manife
 
 
 def _usage(resource: str, kind: str, *versions: Manifest) -> Decimal:
-    """Return how much of a quota's ``resource`` the last of an object's ``versions`` uses.
+    """Return how much of a ResourceQuota's ``resource`` an object uses, such as "limits.cpu".
 
-    It inherits what it does not state from earlier versions, such as defaults and sidecars.
+    ``versions`` are manifests of the object, oldest first, and the last one is measured. Containers
+    and amounts that it lacks, such as injected sidecars and defaults, are taken from the earlier
+    ones.
     """
     if resource in _COUNTED:
         return Decimal(_COUNTED[resource] == kind)

@@ -59,7 +59,10 @@ def build_backup_job(
     storage: BackupStorage,
     location: str,
 ) -> Manifest:
-    """The Job that takes the backup from a server. ``zone.spec.image`` must be set."""
+    """Build the Job that takes a backup from ``server``, and writes it to the URL ``location``.
+
+    From the second ``attempt`` on, it overwrites an existing file. ``zone.spec.image`` must be set.
+    """
     command = [
         "onedb",
         "backup",
@@ -103,7 +106,11 @@ def build_delete_job(zone: OneZone, backup: OneZoneBackup) -> Manifest:
 
 
 def build_scheduled_backup(zone: OneZone, *, stamp: str, moment: str) -> Manifest:
-    """Build the OneZoneBackup for a scheduled time. It has no owner, so it outlives its zone."""
+    """Build the OneZoneBackup for a scheduled time. It has no owner, so it outlives its zone.
+
+    ``stamp`` is that time as the suffix of its name, and ``moment`` is that time for its
+    annotation.
+    """
     schedule = zone.spec.backup
     assert schedule is not None
     assert schedule.storage is not None

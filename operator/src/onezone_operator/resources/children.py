@@ -1,4 +1,8 @@
-"""Builds all child objects of a zone, in the order in which they must be created."""
+"""Builds all child objects of a zone, in the order in which they must be created.
+
+A ``Shape`` holds the builders' inputs other than the spec, such as the replica count and the
+existing StatefulSet.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +70,11 @@ class Shape:
     placement: Placement | None = None
 
     def with_new_claims(self) -> Shape:
-        """Return the inputs for recreating the StatefulSet with the spec's PVC template."""
+        """Return a copy of this shape for recreating the StatefulSet with the spec's PVC template.
+
+        The copy drops the existing StatefulSet, whose PVC template would be reused, but keeps its
+        topology spread limits. It also turns ``releases_volumes`` off.
+        """
         placement = read_placement(self.live_stateful_set)
         return replace(self, live_stateful_set=None, releases_volumes=False, placement=placement)
 
@@ -102,7 +110,10 @@ def build_found_config_map(zone: OneZone, shape: Shape) -> Manifest:
 
 
 def _build_config_map(zone: OneZone, shape: Shape) -> Manifest:
-    """Build the ConfigMap. A finished rebuild request moves to a key that no server reads."""
+    """Build the ConfigMap with oned.conf, the bootstrap server and any request to rebuild the zone.
+
+    A request that has been carried out is stored under a key that no server reads.
+    """
     request = shape.forced_bootstrap
     if not request or request != shape.retired_bootstrap:
         return build_config_map(zone, bootstrap=shape.bootstrap, forced_bootstrap=request)
@@ -130,7 +141,11 @@ def build_forgotten_route(zone: OneZone, objects: Mapping[ObjectKey, Manifest]) 
 
 
 def build_sized_stateful_set(zone: OneZone, shape: Shape) -> Manifest:
-    """Build the servers' StatefulSet with its placement limits, annotated with its hash."""
+    """Build the servers' StatefulSet with ``shape.replicas`` pods, annotated with its hash.
+
+    It gets the topology spread limits in ``shape.placement``, or else those of the existing
+    StatefulSet.
+    """
     manifest = build_stateful_set(
         zone,
         replicas=shape.replicas,

@@ -32,7 +32,11 @@ SCRATCH = {"logs": "/var/log/one", "uploads": "/var/tmp", "tmp": "/tmp"}  # noqa
 
 
 def build_companion(zone: OneZone, companion: Companion, link: Link) -> tuple[Manifest, ...]:
-    """Build a companion's objects. The workload is last, because its pods need the others."""
+    """Build a companion's objects. The workload is last, because its pods need the others.
+
+    ``link`` has what the companion must know about its zone, such as the version of its
+    credentials. The NetworkPolicy is left out if the zone has disabled policies.
+    """
     spec = companion.spec(zone)
     assert spec is not None
     settings = companion.render(spec.settings | companion.own_settings(zone, link))

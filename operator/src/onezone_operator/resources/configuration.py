@@ -27,7 +27,10 @@ _POINTER = "# The servers read the complete file from Secret"
 
 
 def build_oned_conf(zone: OneZone) -> str:
-    """The ConfigMap's oned.conf, the same for all servers: what differs is in their environment."""
+    """Return the text of the ConfigMap's oned.conf: ``zone.oned_conf``, or else one from the spec.
+
+    It is the same for all servers. What differs between them is in their environment.
+    """
     if zone.oned_conf is not None:
         return zone.oned_conf
     return render_oned_conf(zone, parse_settings(zone.spec.config))
@@ -115,7 +118,7 @@ RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {na
 
 
 def _advertised(zone: OneZone) -> str:
-    """Return the ADDRESSES item of FEDERATION, with its leading comma, or "" without one.
+    """Return ``, ADDRESSES = "..."`` for the vector FEDERATION, or "" without ``spec.federation``.
 
     Other zones call that address, which is by default the leader Service's.
     """

@@ -68,9 +68,10 @@ def build_job_pod(
     volumes: Sequence[dict[str, Any]],
     storage: BackupStorage | None = None,
 ) -> dict[str, Any]:
-    """The spec of a pod that runs one container once.
+    """Build the spec of a Job's pod, which runs ``container`` once.
 
-    It has the zone's ServiceAccount only if its storage needs that, and no token for Kubernetes.
+    It has the zone's ServiceAccount only if ``storage`` is S3 with a web identity. No token for
+    Kubernetes is mounted automatically.
     """
     own = {"restartPolicy": "Never", "containers": [container], "volumes": list(volumes)}
     if storage is not None and storage.s3 is not None and storage.s3.web_identity is not None:
@@ -88,7 +89,9 @@ def build_confinement() -> dict[str, Any]:
 
 
 def build_resources(zone: OneZone, own: Resources | None = None) -> dict[str, Any]:
-    """A container's requests and limits: its own, or else spec.resources."""
+    """Return a container's requests and limits, from ``own`` or else the zone's
+    ``spec.resources``.
+    """
     resources = own or zone.spec.resources
     return {
         name: amounts.model_dump(by_alias=True, exclude_none=True)

@@ -45,7 +45,11 @@ def find_drift(desired: Manifest, live: Manifest | None) -> tuple[str, ...]:
 
 
 def find_rewrites(applied: Manifest, stored: Manifest) -> Rewrites:
-    """Return what admission has changed, given the API server's answer to an apply."""
+    """Return, by path, the fields of ``applied`` that admission has changed in ``stored``.
+
+    ``stored`` is the API server's answer to the apply. ``data``, the resourceVersion and the
+    operator's own annotations are left out, so a change to them always counts as drift.
+    """
     return {
         path: build_rewrite(wanted, actual)
         for path, wanted, actual, _ in _compare(applied, stored)
