@@ -57,7 +57,7 @@ def test_every_page_of_an_administrator(demo, visit, objects):
         *admin.list_paths(objects),
         *states,
         "vms/new?iso=any",
-        "runbook?name=OneZoneQuorumLost",
+        "runbook?name=OneZoneProblem",
     ):
         admin.open_page(path)
         expect(admin.page.locator("h1")).not_to_have_text(["Not available"])

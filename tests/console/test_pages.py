@@ -37,7 +37,7 @@ def test_the_pages_show_the_zone(demo, visit):
         "networks": "3 of 240 leased",
         "networks/0": "demo-vm-2",
         "quotas": "User oneadmin",
-        "runbook?name=OneZoneQuorumLost": "onezone",
+        "runbook?name=OneZoneProblem": "onezone",
         "vms/999": "Not available",
     }.items():
         admin.go(path, text)

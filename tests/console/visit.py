@@ -25,7 +25,7 @@ class Visit:
     def __init__(self, page: Page, url: str) -> None:
         self.page, self.url, self.faults, self.received = page, url, [], []
         page.set_default_timeout(PATIENCE_MS)
-        page.on("pageerror", lambda error: self.faults.append(error.stack))
+        page.on("pageerror", lambda error: self.faults.append(error.stack or error.message))
         page.on("dialog", lambda dialog: (self.faults.append(dialog.message), dialog.dismiss()))
         page.on("console", self._logged)
         page.on("request", self._requested)

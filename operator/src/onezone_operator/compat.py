@@ -1,11 +1,13 @@
 """Keeps the Python names of earlier releases working. The project itself uses none of them.
 
 A package that has former paths calls ``install`` at the end of its ``__init__``.
+``code_of_image`` reads the errors that earlier servers stored.
 """
 
 from __future__ import annotations
 
 import inspect
+import re
 import sys
 from collections.abc import Callable
 from functools import wraps
@@ -101,6 +103,15 @@ def install(package: str = "onezone_operator") -> None:
         else:
             sys.modules[module] = target
             setattr(sys.modules[parent], last, target)
+
+
+def code_of_image(error: str) -> str:
+    """Return "CreationFailed" if an image's ERROR says so directly after its date, or else "".
+
+    Zones below level 7 store no ONEZONE_ERROR_CODE.
+    """
+    is_creation = re.match(r"[\w :]{24} ?: Error creating image in datastore", error)
+    return "CreationFailed" if is_creation else ""
 
 
 def takes_address_type(function: _F) -> _F:

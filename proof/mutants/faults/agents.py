@@ -30,7 +30,7 @@ MUTANTS = (
         (
             Edit(
                 LEADER_TOKEN,
-                """raise Stale(f"{SUCCEEDED}, history {stored['history']} at {successor}")""",
+                'raise TakenOver(message, stored["history"], successor)',
                 "pass",
             ),
         ),

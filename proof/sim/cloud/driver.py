@@ -11,8 +11,9 @@ from functools import partial
 from typing import Any, TypeVar
 
 from oned.agent.agent import Agent
-from oned.agent.errors import AgentError, Stale
+from oned.agent.errors import AgentError, Stale, TakenOver
 from oned.agent.protocol import Order, Query, Report, Result, Token
+from oned.agent.protocol.wire import Successor
 from oned.controller.drivers.interface import NoAnswer, Silent, TokenRejected, Unreachable
 from oned.resources.zone.restores import original
 from proof.sim.cloud.hypervisor import Hypervisor
@@ -250,6 +251,9 @@ class SimConnection:
         async def answer() -> None:
             try:
                 await serve(reply)
+            except TakenOver as error:
+                successor = Successor(history=error.history, endpoint=error.endpoint)
+                reply(TokenRejected(str(error), successor=successor))
             except AgentError as error:
                 reply((TokenRejected if isinstance(error, Stale) else NoAnswer)(str(error)))
 

@@ -5,7 +5,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from oned.agent.protocol import SUCCEEDED
 from oned.controller import Controller, activator
 from oned.controller.drivers.interface import TokenRejected, Unreachable
 from oned.model import activation, takeover
@@ -17,17 +16,18 @@ from oned.resources.zone.restores import takeovers
 
 A, B = "127.0.0.2", "127.0.0.3"
 URL = "http://127.0.0.1:1/RPC2"
-REFUSAL = f"{SUCCEEDED}, history a.b at {URL}"
+REFUSAL = {"history": "a.b", "endpoint": URL}
 
 
 @pytest.fixture
 def connect(server):
-    """Connect to a host that refuses the zone with a text, or else accepts it."""
+    """Connect to a host that refuses the zone with a text or a successor, or else accepts it."""
 
     async def run(host, refusal=""):
         async def answer(_host, _token):
             if refusal:
-                raise TokenRejected(f"{host}: {refusal}")
+                successor = refusal if isinstance(refusal, dict) else None
+                raise TokenRejected(f"{host}: {refusal}", successor=successor)
 
         driver = activator.AskingFirst(SimpleNamespace(connect=answer), None, server.changes)
         (found,) = await asyncio.gather(driver.connect(host, None), return_exceptions=True)
@@ -51,6 +51,17 @@ async def test_the_only_host_makes_the_zone_inactive(connect, database, one):
     await connect(A, REFUSAL)
     assert state(database) == (Phase.INACTIVE, False)
     assert f"at {URL}" in activation.advice(database)
+
+
+@pytest.mark.parametrize("has_codes", [True, False])
+async def test_the_advice_follows_the_reason_code(connect, database, monkeypatch, has_codes):
+    if has_codes:
+        monkeypatch.setattr(activation, "SUCCESSOR", "says it in other words")
+    else:
+        database.apply(Change(levels.reached(levels.Level.FITNESS)))
+    await connect(A, REFUSAL)
+    assert ("reason_code" in str(activation.read_copy(database).row())) == has_codes
+    assert "make it a standby of that zone" in activation.advice(database)
 
 
 @pytest.mark.usefixtures("hosts")
@@ -92,7 +103,7 @@ async def test_the_successor_confirms_it(connect, server, database, *, url, answ
         return answer
 
     server.changes.ask = lambda _target, query, _uid: activator.survey(None, query, probe)
-    await connect(A, f"{SUCCEEDED}, history a.b at {url}")
+    await connect(A, REFUSAL | {"endpoint": url})
     await server.changes.decide(takeovers.ask_successor)
     assert state(database) == ((Phase.INACTIVE, False) if is_confirmed else (Phase.ACTIVE, True))
 

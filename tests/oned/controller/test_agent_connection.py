@@ -10,6 +10,7 @@ from oned.agent.protocol import wire
 from oned.agent.serve import Server
 from oned.config.cloud import TimeoutSettings
 from oned.controller.drivers.dummy import INVENTORY
+from oned.controller.drivers.interface import TokenRejected
 from oned.controller.drivers.ssh import connection, replies
 from proof.sim.clock import Clock
 from proof.sim.cloud import system
@@ -42,6 +43,24 @@ def connect(written, *timeouts):
     )
     process.stdout.feed_data(wire.GREETING)
     return connection.AgentConnection("node", process, None, *timeouts), process.stdout
+
+
+def serve(lines):
+    """Return a connection to a real agent, and the agent's task. ``lines`` gets its replies."""
+    requests, host = asyncio.StreamReader(), Hypervisor("node", asyncio.get_running_loop())
+    leader, output = connect(lambda line: requests.feed_data(line or b""))
+    transport = SimpleNamespace(
+        write=lambda line: (
+            lines.append(line),
+            output.feed_data(line.removeprefix(wire.GREETING)),
+        ),
+        is_closing=lambda: False,
+        get_write_buffer_size=lambda: 0,
+        close=lambda: None,
+    )
+    server = Server(requests, transport, lambda: system.SimSystem(host))
+    serving = asyncio.create_task(server.serve())
+    return leader, serving
 
 
 def test_connections_share_the_times_of_their_pings_and_end_within_ten_seconds(loop):
@@ -121,19 +140,7 @@ def test_an_inventory_is_sent_when_it_changes_and_survives_a_skipped_report(loop
     lines, smaller = [], {**INVENTORY, "devices": []}
 
     async def listen():
-        requests, host = asyncio.StreamReader(), Hypervisor("node", asyncio.get_running_loop())
-        leader, output = connect(lambda line: requests.feed_data(line or b""))
-        transport = SimpleNamespace(
-            write=lambda line: (
-                lines.append(line),
-                output.feed_data(line.removeprefix(wire.GREETING)),
-            ),
-            is_closing=lambda: False,
-            get_write_buffer_size=lambda: 0,
-            close=lambda: None,
-        )
-        server = Server(requests, transport, lambda: system.SimSystem(host))
-        serving = asyncio.create_task(server.serve())
+        leader, serving = serve(lines)
         await leader.accept({"history": "zone", "term": 1})
         reports = leader.reports(hypervisor="kvm", datastores="/d", interval_seconds=10)
         found = [await anext(reports), await anext(reports)]
@@ -145,3 +152,19 @@ def test_an_inventory_is_sent_when_it_changes_and_survives_a_skipped_report(loop
 
     assert loop.run(listen(), 37) == [INVENTORY, INVENTORY, smaller]
     assert [b'"inventory"' in it for it in lines if b'"report"' in it] == [True, False, True, False]
+
+
+@pytest.mark.parametrize(
+    ("history", "successor"),
+    [("a", {"history": "a.b", "endpoint": "http://new/RPC2"}), ("a.b", None), ("c", None)],
+)
+def test_only_a_replaced_zone_is_told_its_successor(loop, history, successor):
+    async def be_rejected():
+        leader, serving = serve([])
+        await leader.accept({"history": "a.b", "term": 2, "endpoint": "http://new/RPC2"})
+        with pytest.raises(TokenRejected) as rejection:
+            await leader.accept({"history": history, "term": 1})
+        serving.cancel()
+        return rejection.value.successor
+
+    assert loop.run(be_rejected(), 5) == successor

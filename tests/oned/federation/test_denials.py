@@ -1,6 +1,7 @@
 """A zone that cannot change shared rows locks users out by itself, and the master follows once."""
 
 import asyncio
+from unittest.mock import patch
 
 import pytest
 
@@ -8,7 +9,7 @@ from oned.model.accounts.denials import ACCOUNT, Denial
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.federation import log
-from oned.model.federation.messages import Deny, Forward, Pull
+from oned.model.federation.messages import Deny, Failed, Forward, Pull
 from oned.model.tables.entry import Change
 from oned.resources.accounts import revocations
 from oned.resources.federation import denials, promotion, roles
@@ -286,6 +287,22 @@ async def test_tenants_cannot_crowd_out_an_administrator(world, monkeypatch):
     await slave("user.enable", 2, False)
     with pytest.raises(Refused, match="too many revocations"):
         await slave("user.enable", 3, False)
+
+
+@scenario
+async def test_a_disabled_master_is_recognised_by_its_code_or_its_former_text(world):
+    def reply_of_0_5(*, reason_code, **members):
+        return Failed(**members)
+
+    master, slave, _ = await cut_off(world)
+    await world.settle()
+    await master("zone.enable", 0, False)
+    for release in (
+        patch("oned.model.calls.failures.ZONE_DISABLED", "Other words"),
+        patch("oned.federation.master.Failed", reply_of_0_5),
+    ):
+        with release, pytest.raises(Refused, match="zone 0, is disabled"):
+            await add_token(slave)
 
 
 @scenario

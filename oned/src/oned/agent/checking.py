@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import cast
 
 from oned.agent import network, patience, storage
-from oned.agent.errors import Failed, Stalled, Unavailable
+from oned.agent.errors import Failed, NotInstalled, NotMounted, Stalled, Unavailable
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.facets.health import HEALTH
 from oned.agent.facets.tpms import TPMS
@@ -139,6 +139,8 @@ class _Checking:
                 findings += await storage.backend(place).diagnose(self._mounts, place)
             except Failed as error:
                 findings.insert(0, str(error))
+                if isinstance(error, NotMounted):
+                    self._found.setdefault("unmounted", []).append(place["directory"])
         return findings
 
     async def _stamp_all(self, places: Iterable[object]) -> None:
@@ -165,7 +167,11 @@ class _Checking:
 
     async def _power(self, device: FenceDevice) -> None:
         """Ask a fence device whether the power is on, and store the answer in the result."""
-        self._found["is_on"] = await self._health.is_powered_on(device)
+        try:
+            self._found["is_on"] = await self._health.is_powered_on(device)
+        except NotInstalled:
+            self._found["lacks_fence_agent"] = True
+            raise
 
 
 async def _findings(

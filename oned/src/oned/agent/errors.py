@@ -9,8 +9,25 @@ class Stale(AgentError):
     """The host refuses this leader, for example for a newer one or for another zone."""
 
 
+class TakenOver(Stale):
+    """The host obeys a restored copy of this leader's zone, with this history ID and URL."""
+
+    def __init__(self, message: str, history: str, endpoint: str) -> None:
+        super().__init__(message)
+        self.history = history
+        self.endpoint = endpoint
+
+
 class Failed(AgentError):
     """A step failed, and repeating it would not help."""
+
+
+class NotInstalled(Failed):
+    """The host lacks a program."""
+
+
+class NotMounted(Failed):
+    """A shared datastore's directory is on the host's own disk."""
 
 
 class Unavailable(AgentError):

@@ -17,7 +17,7 @@ from typing import Any
 
 from oned.agent import patience
 from oned.agent.agent import Agent
-from oned.agent.errors import AgentError, Stale
+from oned.agent.errors import AgentError, Stale, TakenOver
 from oned.agent.linux import Linux
 from oned.agent.protocol import Result, wire
 from oned.agent.system import System
@@ -101,6 +101,9 @@ class Server:
         """Execute the request with this number, and send its result or error to the leader."""
         try:
             self._send({"id": number, "result": await self._call(number, name, arguments)})
+        except TakenOver as error:
+            successor = wire.Successor(history=error.history, endpoint=error.endpoint)
+            self._send({"id": number, "fenced": str(error), "successor": successor})
         except Stale as error:
             self._send({"id": number, "fenced": str(error)})
         except (AgentError, OSError) as error:

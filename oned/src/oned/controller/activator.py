@@ -16,7 +16,7 @@ from typing import Any, TypeAlias, cast
 
 import structlog
 
-from oned.agent.protocol import SUCCEEDED, Query, Result, Token
+from oned.agent.protocol import Query, Result, Token
 from oned.controller.drivers.interface import Connection, Driver, TokenRejected, Unreachable
 from oned.errors import OnedError, describe
 from oned.model import activation, takeover
@@ -127,8 +127,7 @@ class AskingFirst:
         try:
             connection = await self._driver.connect(host, token)
         except TokenRejected as error:
-            _, marker, successor = str(error).partition(SUCCEEDED)
-            if marker:
+            if successor := error.successor:
                 await self._changes.decide(takeovers.note_refusal, host, successor)
             raise
         try:

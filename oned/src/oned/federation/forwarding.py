@@ -20,9 +20,9 @@ from oned.federation.peers import Peers
 from oned.federation.slave import Slave
 from oned.model import activation
 from oned.model.access.callers import Caller
+from oned.model.calls import compat
 from oned.model.calls.call import Call
 from oned.model.calls.failures import (
-    ZONE_DISABLED,
     Code,
     Failure,
     FailureKind,
@@ -30,6 +30,7 @@ from oned.model.calls.failures import (
     transient,
     zone_disabled,
 )
+from oned.model.calls.reason_codes import ReasonCode
 from oned.model.calls.registry import Method
 from oned.model.calls.replies import received
 from oned.model.calls.values import Warned, with_warnings
@@ -148,7 +149,7 @@ class Forwarding:
             match reply:
                 case Done():
                     return await self._answer(reply)
-                case Failed() if reply.text == ZONE_DISABLED:
+                case Failed() if _reason_code(reply) == ReasonCode.ZONE_DISABLED:
                     raise _MasterDisabled(epoch)
                 case Failed():
                     failure = received(reply.code, reply.text, reply.kind, reply.attribute)
@@ -275,6 +276,11 @@ class Forwarding:
         if await self._peers.wait_until(is_shown, COPY_SECONDS):
             return with_warnings(done.response, done.warnings)
         return with_warnings(done.response, (*done.warnings, _LATE))
+
+
+def _reason_code(reply: Failed) -> str:
+    """Return the reply's reason code. If an older master sent none, infer it from the text."""
+    return compat.code_of_reply(reply.text) if reply.reason_code is None else reply.reason_code
 
 
 def _unavailable(epoch: Epoch, reason: str) -> Failure:

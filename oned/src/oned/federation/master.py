@@ -133,6 +133,7 @@ class Master:
             kind=failure.kind.value,
             attribute=failure.attribute,
             reason=failure.reason,
+            reason_code=failure.reason_code,
         )
 
     async def _answer(self, zone_id: int, request: Request) -> Reply:

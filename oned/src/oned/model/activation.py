@@ -11,7 +11,9 @@ from enum import StrEnum
 import msgspec
 
 from oned.model import standby
+from oned.model.calls import compat
 from oned.model.calls.failures import Code, Failure, action_error, transient
+from oned.model.calls.reason_codes import ReasonCode
 from oned.model.federation import membership
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
@@ -65,11 +67,13 @@ class Copy(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         endpoints: the XML-RPC URLs of the original.
         reason: why it is inactive.
+        reason_code: the ``ReasonCode`` of that, or "". It is unset below ``reason_codes.LEVEL``.
     """
 
     phase: Phase = Phase.ASKING
     endpoints: tuple[str, ...] = ()
     reason: str = ""
+    reason_code: str | msgspec.UnsetType = msgspec.UNSET
 
     def row(self) -> attributes.Attribute:
         """Encode the copy's state as its row in ``system_attributes``."""
@@ -120,7 +124,10 @@ def advice(reader: Reader) -> str:
         return ""
     if text := standby.advice(reader):
         return text
-    if SUCCESSOR in copy.reason:
+    code = copy.reason_code
+    if code is msgspec.UNSET:
+        code = compat.code_of_copy(copy.reason)
+    if code == ReasonCode.TAKEN_OVER:
         return f"This zone is inactive: {copy.reason}. Stop it, or make it a standby of that zone"
     if copy.phase is Phase.ASKING:
         return "This copy of a zone is asking whether its original is alive"

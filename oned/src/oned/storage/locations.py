@@ -278,7 +278,7 @@ class Bucket:
         import obstore  # noqa: PLC0415
 
         try:
-            with self._translated("look at"):
+            with self._translated("look at", may_be_missing=True):
                 return int(obstore.head(store, self.key)["size"])
         except FileNotFoundError:
             return None
@@ -345,14 +345,17 @@ class Bucket:
     def _url(self, key: str) -> str:
         return f"s3://{self.bucket}/{key}"
 
-    def _translated(self, doing: str) -> _Translated:
-        return _Translated(f"cannot {doing} {self._url(self.key)}", self._client)
+    def _translated(self, doing: str, *, may_be_missing: bool = False) -> _Translated:
+        what = f"cannot {doing} {self._url(self.key)}"
+        return _Translated(what, self._client, may_be_missing=may_be_missing)
 
 
 class _Translated:
     """Converts the S3 client's exceptions into a one-line ``StorageError`` without the request."""
 
-    def __init__(self, what: str, clients: list[S3Store]) -> None:
+    def __init__(self, what: str, clients: list[S3Store], *, may_be_missing: bool) -> None:
+        """With ``may_be_missing``, a ``FileNotFoundError`` passes through unchanged."""
+        self._may_be_missing = may_be_missing
         self._what = what
         self._clients = clients
 
@@ -362,7 +365,7 @@ class _Translated:
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
         if error is None or not isinstance(error, Exception) or isinstance(error, StorageError):
             return
-        if isinstance(error, FileNotFoundError) and self._what.startswith("cannot look at"):
+        if isinstance(error, FileNotFoundError) and self._may_be_missing:
             return
         for identity in (each.credential_provider for each in self._clients):
             if isinstance(identity, WebIdentity) and identity.failure:

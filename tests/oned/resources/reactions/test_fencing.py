@@ -257,7 +257,7 @@ def test_autostart(zone, text, action, work):
 
 def test_a_hosts_word_of_a_takeover_stops_fencing_and_restarts(zone):
     zone.deploy()
-    zone.known.decide(takeovers.note_refusal, "kvm-c", "")
+    zone.known.decide(takeovers.note_refusal, "kvm-c", {"history": "", "endpoint": ""})
     with pytest.raises(Failure, match="another zone has taken over"):
         zone.known.decide(autostart.start, 0, A)
     zone.lose()

@@ -11,7 +11,7 @@ import json
 from functools import cached_property
 
 from oned.agent import files
-from oned.agent.errors import Stale
+from oned.agent.errors import Stale, TakenOver
 from oned.agent.protocol import SUCCEEDED, Token
 from oned.agent.system import System
 
@@ -92,7 +92,8 @@ class LeaderToken:
         seen = (stored["history"], *stored["retired"])
         if history in stored["retired"] or any(other.startswith(f"{history}.") for other in seen):
             successor = stored.get("endpoint", "an unknown address")
-            raise Stale(f"{SUCCEEDED}, history {stored['history']} at {successor}")
+            message = f"{SUCCEEDED}, history {stored['history']} at {successor}"
+            raise TakenOver(message, stored["history"], successor)
         if history == stored["history"] and term < stored["term"]:
             raise Stale(f"The host obeys the leader of term {stored['term']}, not of term {term}")
 

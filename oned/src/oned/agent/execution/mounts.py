@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
 from oned.agent import patience
-from oned.agent.errors import Failed, Stalled
+from oned.agent.errors import NotMounted, Stalled
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Space
 from oned.agent.system import System
@@ -45,12 +45,12 @@ class Mounts:
         return await self.read(self.system.space, directory, SPACE_SECONDS)
 
     async def require_shared(self, directory: str) -> None:
-        """Raise ``Failed`` if files in this datastore would end up on the host's own disk."""
+        """Raise ``NotMounted`` if files in this datastore would end up on the host's own disk."""
         marker = f"{directory}/{SHARED_MARKER}"
         if await self.read(self.system.exists, marker, SPACE_SECONDS):
             return
         if not await self.read(self.system.facet(VOLUMES).is_mounted, directory, SPACE_SECONDS):
-            raise Failed(
+            raise NotMounted(
                 f"{directory} is not mounted. Mount or link the shared storage there. If this host"
                 f" exports it, or is the only one, run on it: mkdir -p {directory}; touch {marker}"
             )

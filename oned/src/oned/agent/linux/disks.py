@@ -10,7 +10,7 @@ import sys
 from collections.abc import Sequence
 from typing import Any, BinaryIO
 
-from oned.agent.errors import Failed
+from oned.agent.errors import Failed, NotInstalled
 from oned.agent.formats import image_headers
 from oned.agent.linux import files, programs, remote
 from oned.agent.protocol import Location, Reading
@@ -26,7 +26,7 @@ _MKFS = {
     "xfs": ("mkfs.xfs", "-q"),
     "swap": ("mkswap", "-L", "swap"),
 }
-_FILE_ERROR = re.compile(r"(?<! -): (Cannot (open|stat|write)|Wrote only)|is not installed")
+_FILE_ERROR = re.compile(r"(?<! -): (Cannot (open|stat|write)|Wrote only)")
 _DOWNLOAD = (
     "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.transfers.download import main; main()"
 )
@@ -72,7 +72,12 @@ async def pipe(
         outcomes = await asyncio.gather(*ends[::step], return_exceptions=True)
     if errors := [outcome for outcome in outcomes if outcome is not None]:
         # When one end fails, so does the other. Report the cause.
-        raise next((error for error in errors if _FILE_ERROR.search(str(error))), errors[0])
+        causes = (
+            error
+            for error in errors
+            if isinstance(error, NotInstalled) or _FILE_ERROR.search(str(error))
+        )
+        raise next(causes, errors[0])
 
 
 async def create(path: str, disk_format: str, size_mb: int, filesystem: str, lock: Lock) -> None:

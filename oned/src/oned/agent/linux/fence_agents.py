@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 
-from oned.agent.errors import Failed
+from oned.agent.errors import Failed, NotInstalled
 from oned.agent.facets.fence_agents import FenceAgents
 from oned.agent.linux import programs
 from oned.agent.protocol.checks import FenceDevice
@@ -49,7 +49,7 @@ def find(agent: str) -> str:
         return programs.find(agent)
     except Failed:
         command = programs.install_command("fence-agents ipmitool", "fence-agents-all")
-        raise Failed(f"{agent} is not installed. Run on each host: {command}") from None
+        raise NotInstalled(f"{agent} is not installed. Run on each host: {command}") from None
 
 
 async def _run(

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import IO, NamedTuple
 
-from oned.agent.errors import Failed, Unavailable
+from oned.agent.errors import Failed, NotInstalled, Unavailable
 from oned.agent.system import Lock
 
 MESSAGE_CHARACTERS = 1000
@@ -82,7 +82,7 @@ def find(program: str, package: str = "") -> str:
     """Return a program's path, or raise an error that says how to install it."""
     if (path := _which(program)) is None:
         command = install_command(*_PACKAGES.get(program, (package or program,) * 2))
-        raise Failed(f"{program} is not installed. Run on the host: {command}")
+        raise NotInstalled(f"{program} is not installed. Run on the host: {command}")
     return path
 
 

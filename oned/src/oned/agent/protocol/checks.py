@@ -123,6 +123,8 @@ class _CheckedOptions(TypedDict, total=False):
     identity: Identity
     firmware: dict[str, list[str]]
     is_on: bool
+    lacks_fence_agent: bool
+    unmounted: list[str]
 
 
 class Checked(_CheckedOptions):
@@ -135,6 +137,8 @@ class Checked(_CheckedOptions):
         ports: those that it listens on; after a visit, those that it could not reach.
         has_new_groups: its user has joined a group since the agent started.
         firmware: the machine families of each UEFI firmware, as in UEFI_MACHINES.
+        unmounted: the directories that a finding reports as not mounted.
+        lacks_fence_agent: the fence device was not asked, because its program is missing.
         is_on: the fence device's answer.
     """
 

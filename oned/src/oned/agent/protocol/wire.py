@@ -43,6 +43,13 @@ class Patience(TypedDict):
     mounts: float
 
 
+class Successor(TypedDict):
+    """The restored zone that a host obeys instead of this one. It may accompany ``fenced``."""
+
+    history: str
+    endpoint: str
+
+
 class Reply(TypedDict, total=False):
     """``error`` ends a call without a result; ``fenced`` (a stale leader) ends the connection."""
 
@@ -51,6 +58,7 @@ class Reply(TypedDict, total=False):
     result: Result
     report: Report
     fenced: str
+    successor: Successor
     error: str
 
 

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Callable, Hashable
 from typing import Protocol
 
 from oned.agent.protocol import Order, Query, Report, Result, Token
+from oned.agent.protocol.wire import Successor
 from oned.errors import OnedError
 
 
@@ -19,6 +20,11 @@ class Silent(Unreachable):
 
 class TokenRejected(Unreachable):
     """The host rejected the leader token: it obeys a later leader, or another zone."""
+
+    def __init__(self, *arguments: object, successor: Successor | None = None) -> None:
+        """``successor`` is set if the host obeys a restored copy of this zone."""
+        super().__init__(*arguments)
+        self.successor = successor
 
 
 class LoginRefused(Unreachable):

@@ -13,6 +13,8 @@ failures          error codes and messages; ``subjects`` names the input at faul
                   has everyday terms
 replies           sends the details of a failure as HTTP headers; ``older_servers`` infers them
                   where they are missing
+reason_codes      names the errors that code has to recognise; ``compat`` infers these codes from
+                  the texts of earlier releases
 slices            splits long work into steps; ``long_changes`` uses that to change many objects
 effects           side effects that a call can request; ``ordering`` builds orders for hosts
 data_migrations   converts stored rows to a new format

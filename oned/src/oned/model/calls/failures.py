@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected, TemplateError
 from oned.errors import ProposalError as _ProposalError
 from oned.model.calls import subjects
+from oned.model.calls.reason_codes import ReasonCode
 
 if TYPE_CHECKING:
     from oned.agent.protocol import Result
@@ -57,6 +58,7 @@ class Failure(Exception):
             inside a vector), or else the declared name of the method's parameter. See ``subjects``.
         reason: the cause for people who know neither OpenNebula's terms nor the command line, as
             the console shows it. By default it is ``text``.
+        reason_code: a ``ReasonCode`` if callers have to recognise this failure, or else "".
     """
 
     def __init__(
@@ -68,6 +70,7 @@ class Failure(Exception):
         kind: FailureKind = FailureKind.REFUSED,
         attribute: str = "",
         reason: str = "",
+        reason_code: str = "",
     ) -> None:
         super().__init__(text)
         self.code = code
@@ -76,11 +79,18 @@ class Failure(Exception):
         self.kind = kind
         self.attribute = attribute
         self.reason = reason or text
+        self.reason_code = str(reason_code)
 
     def restated(self, code: Code, text: str, object_id: int = -1) -> Failure:
         """Return a copy that differs only in its code, text and object ID."""
         return Failure(
-            code, text, object_id, kind=self.kind, attribute=self.attribute, reason=self.reason
+            code,
+            text,
+            object_id,
+            kind=self.kind,
+            attribute=self.attribute,
+            reason=self.reason,
+            reason_code=self.reason_code,
         )
 
 
@@ -168,7 +178,9 @@ def from_template(error: TemplateError, code: Code = Code.INTERNAL, prefix: str 
 def zone_disabled() -> Failure:
     """Build the failure with which a disabled zone refuses a call."""
     reason = "The zone is disabled, and takes no changes"
-    return internal_error(ZONE_DISABLED, reason=reason)
+    return Failure(
+        Code.INTERNAL, ZONE_DISABLED, reason=reason, reason_code=ReasonCode.ZONE_DISABLED
+    )
 
 
 @contextmanager

@@ -234,6 +234,8 @@ class Failed(_Message, frozen=True, kw_only=True):
     kind: str = ""
     attribute: str = ""
     reason: str = ""
+    reason_code: str | None = None
+    """None from a master of release 0.5 or earlier."""
 
 
 class OtherEpoch(_Message, frozen=True, kw_only=True):

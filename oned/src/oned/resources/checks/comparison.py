@@ -60,7 +60,7 @@ def sharing(own: Checked, peers: Peers, later: Mapping[str, Stamp]) -> Iterator[
         others = [
             name for name, other in seen.items() if other["is_mounted"] or not stamp["is_mounted"]
         ]
-        if others and not any(f"{path} is not mounted" in finding for finding in own["findings"]):
+        if others and path not in own.get("unmounted", ()):
             yield (
                 f"{path} is not shared: it is other storage than on {', '.join(others)}."
                 " Give all hosts of the cluster the same storage under that name"
@@ -164,7 +164,7 @@ def power(oid: int, executor: str, answer: Checked) -> Iterator[str]:
     """
     advice = f"FENCE_* attributes with `onehost update {oid}`"
     for error in answer["findings"]:
-        if "is not installed" in error:
+        if answer.get("lacks_fence_agent"):
             yield f"{executor} cannot fence it: {error}"
         else:
             yield f"{executor} cannot fence it: {error.rstrip('.')}. Check its {advice}"

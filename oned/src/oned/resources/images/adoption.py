@@ -7,6 +7,11 @@ from collections.abc import Sequence
 from oned.agent.protocol import Result
 from oned.agent.protocol.adoption import AdoptImage
 from oned.model.calls.draft import Draft
+from oned.model.calls.reason_codes import ReasonCode
+from oned.model.pools import search
+from oned.model.pools.paths import BodyPath
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader
 from oned.model.tables.orders import OpenOrder
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
@@ -16,6 +21,7 @@ from oned.resources.images.model import Image, State
 PURPOSE = "adoption"
 FAILED = "Error adopting image: "
 """Begins the ERROR of an image whose adoption can be tried again."""
+_STATE = BodyPath(Image.KIND, "STATE")
 
 
 def order(draft: Draft, image: Image, front_ends: Sequence[str]) -> None:
@@ -48,11 +54,18 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
     image = draft.edit(Image, sent.oid)
     if result["outcome"] != "done":
         if not image.has_failed:  # It was broken before: its file may never have existed.
-            image.fail(FAILED + result["message"], draft.call.now)
+            image.fail_with_code(draft.call, ReasonCode.ADOPTION_FAILED, FAILED + result["message"])
     elif image.is_locked:
         image.make_ready()
 
 
+def list_failed(reader: Reader) -> list[int]:
+    """Return the IDs of the images whose adoption has failed."""
+    in_error = _STATE.written(State.ERROR.value)
+    images = search.matching(reader, Image, in_error, has_failed, form=rows.loose)
+    return [image.oid for image in images]
+
+
 def has_failed(image: Image) -> bool:
     """Return True if the image is in ERROR because its adoption failed."""
-    return image.has_failed and FAILED in image.template.get("ERROR")
+    return image.has_failed and image.error_code == ReasonCode.ADOPTION_FAILED

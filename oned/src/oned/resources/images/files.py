@@ -14,6 +14,7 @@ from oned.model.calls import ordering
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error
+from oned.model.calls.reason_codes import ReasonCode
 from oned.model.common import usage, verbs
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import orders, rows
@@ -201,7 +202,8 @@ def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
         image.make_ready()
     else:
         image.format = ""
-        image.fail(f"Error creating image in datastore: {reason}", now)
+        message = f"Error creating image in datastore: {reason}"
+        image.fail_with_code(draft.call, ReasonCode.CREATION_FAILED, message)
 
 
 def _end_upload(draft: Draft, image: Image, row: OpenOrder, result: Result) -> None:

@@ -258,7 +258,8 @@ class AgentConnection:
         self._unanswered = 0
         self._replies += 1
         if "fenced" in reply:
-            self._fail(lambda: TokenRejected(f"{self._host}: {reply['fenced']}"))
+            message = f"{self._host}: {reply['fenced']}"
+            self._fail(lambda: TokenRejected(message, successor=reply.get("successor")))
         elif call := self._calls.get(reply.get("id", 0)):
             if (report := reply.get("report")) and (
                 inventory := report.get("inventory", call.inventory)

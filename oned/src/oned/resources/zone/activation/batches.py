@@ -11,6 +11,7 @@ from oned.model import activation
 from oned.model.activation import Import, Phase
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.calls.reason_codes import ReasonCode
 from oned.model.tables import attributes, rows
 from oned.model.vm_states import State
 from oned.resources.images import Image, adoption
@@ -56,7 +57,8 @@ def skip(call: Call, reason: str) -> None:
     state, images, vms = _next(call, 1)
     with Draft(call) as draft:
         for oid in images:
-            draft.edit(Image, oid).fail(adoption.FAILED + reason, call.now)
+            image = draft.edit(Image, oid)
+            image.fail_with_code(call, ReasonCode.ADOPTION_FAILED, adoption.FAILED + reason)
         for oid in vms:
             adopt.refuse(draft, draft.edit(Vm, oid), reason)
         _record(draft, state, images, vms)

@@ -20,7 +20,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import WHOLE_REQUEST, Parameter, Registry, Type, boolean, integer
 from oned.model.common import checks, verbs
-from oned.model.pools import search, xml
+from oned.model.pools import xml
 from oned.model.tables import attributes, rows
 from oned.model.tables.levels import Level
 from oned.model.zones import Zone
@@ -181,10 +181,7 @@ def _status(call: Call) -> _Status:
     vms = call.reader.rows(*_VMS(adopt.NAME))
     parked = sorted(int(oid or 0) for oid, order in vms if order is None)
     ((images,),) = call.reader.rows(*_OPEN_IMAGES(f'"purpose":"{adoption.PURPOSE}"'))
-    failed_images = search.matching(
-        call.reader, Image, adoption.FAILED, adoption.has_failed, form=rows.loose
-    )
-    failed = [it.oid for it in failed_images]
+    failed = adoption.list_failed(call.reader)
     return _Status(len(vms) - len(parked), int(images or 0), parked, failed)
 
 

@@ -8,10 +8,12 @@ asked before the zone first connects to it.
 
 from __future__ import annotations
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from oned.model import activation, standby, takeover
 from oned.model.activation import Copy, Phase
+from oned.model.calls import reason_codes
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
@@ -38,7 +40,7 @@ def marked(reader: Reader, *, inactive: bool = False) -> tuple[Statement, ...]:
     endpoints = (*before.endpoints, *endpoints_of(zone))
     copy = replace(before, endpoints=tuple(dict.fromkeys(endpoints)))
     if inactive:
-        copy = replace(copy, phase=Phase.INACTIVE, reason=KEPT_INACTIVE)
+        copy = replace(copy, phase=Phase.INACTIVE, reason=KEPT_INACTIVE, reason_code=UNSET)
     return (*attributes.put(*copy.row()), attributes.delete(takeover.NAME))
 
 
@@ -98,14 +100,14 @@ def is_unasked_row(name: str) -> bool:
     return name.startswith(_unasked(""))
 
 
-def note_answer(call: Call, host: str, signs: list[str]) -> None:
-    """Make the zone inactive if a host reports ``signs``.
+def note_answer(call: Call, host: str, signs: list[str], reason_code: str = "") -> None:
+    """Make the zone inactive if a host reports ``signs``, and store ``reason_code`` as the cause.
 
     Otherwise clear the host's unasked mark.
     """
     with Draft(call) as draft:
         if signs:
-            _keep_inactive(draft, activation.read_copy(call.reader) or Copy(), signs)
+            _keep_inactive(draft, activation.read_copy(call.reader) or Copy(), signs, reason_code)
         elif is_unasked(call, host):
             draft.delete(attributes.ROWS, _unasked(host))
 
@@ -114,7 +116,8 @@ def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
     """Make a copy active. The ``unasked`` hosts are asked before their first connection."""
     draft.delete(attributes.ROWS, standby.HANDOVER)
     draft.delete(attributes.ROWS, takeover.NAME)
-    draft.put(attributes.ROWS, replace(copy, phase=Phase.ACTIVE, reason="").row())
+    active = replace(copy, phase=Phase.ACTIVE, reason="", reason_code=UNSET)
+    draft.put(attributes.ROWS, active.row())
     for host in original.hosts(draft.call):
         if host in unasked:
             ask_first(draft, host)
@@ -122,10 +125,12 @@ def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
             draft.delete(attributes.ROWS, _unasked(host))
 
 
-def _keep_inactive(draft: Draft, copy: Copy, signs: list[str]) -> None:
+def _keep_inactive(draft: Draft, copy: Copy, signs: list[str], reason_code: str = "") -> None:
     """Store the copy as inactive because of ``signs``, and delete any report of a takeover."""
     draft.delete(attributes.ROWS, takeover.NAME)
-    draft.put(attributes.ROWS, replace(copy, phase=Phase.INACTIVE, reason=summary(signs)).row())
+    code = reason_code if draft.call.has(reason_codes.LEVEL) else UNSET
+    inactive = replace(copy, phase=Phase.INACTIVE, reason=summary(signs), reason_code=code)
+    draft.put(attributes.ROWS, inactive.row())
 
 
 def summary(signs: list[str]) -> str:

@@ -9,35 +9,39 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 
+from oned.agent.protocol.wire import Successor
 from oned.config.kinds import Endpoint
 from oned.model import activation, takeover
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.calls.reason_codes import ReasonCode
 from oned.model.pools import xml
 from oned.model.tables import attributes, zone_history
 from oned.model.takeover import Word
 from oned.resources.zone.restores import copies, original
 
 _TEXT_MAX = 400
-_SUCCESSOR = re.compile(r", history ([0-9a-f.]+) at (\S+)")
+_HISTORY = re.compile(r"[0-9a-f.]+")
 
 
-def note_refusal(call: Call, host: str, successor: str) -> None:
+def note_refusal(call: Call, host: str, successor: Successor) -> None:
     """Store a host's report, or make the zone inactive if the report counts as confirmed.
 
     It does if it comes from a second host or the only one, or if the zone's level is too low to
-    store it. ``successor`` is the rest of the host's message, with that zone's history and URL.
+    store it. ``successor`` is the zone that the host obeys instead.
     """
-    text = xml.printable(f"host {host} {activation.SUCCESSOR}{successor[:_TEXT_MAX]}")
+    details = f", history {successor['history']} at {successor['endpoint']}"
+    text = xml.printable(f"host {host} {activation.SUCCESSOR}{details[:_TEXT_MAX]}")
     known = takeover.read(call.reader)
     is_alone = not known and set(original.hosts(call)) <= {host}
     if is_alone or (known and known.host != host) or not call.has(takeover.LEVEL):
-        copies.note_answer(call, host, [text])
+        copies.note_answer(call, host, [text], ReasonCode.TAKEN_OVER)
     elif not known or known.text != text:
         report = Word(host, text)
-        if match := _SUCCESSOR.fullmatch(successor[:_TEXT_MAX]):
+        if len(details) <= _TEXT_MAX and _HISTORY.fullmatch(successor["history"]):
             with suppress(ValueError):
-                report = Word(host, text, match[1], Endpoint().parse(match[2]))
+                endpoint = Endpoint().parse(successor["endpoint"])
+                report = Word(host, text, successor["history"], endpoint)
         with Draft(call) as draft:
             draft.put(attributes.ROWS, report.row())
 
@@ -50,7 +54,7 @@ def ask_successor(call: Call) -> None:
         return
     _, answers = original.ask(call, {}, [report.endpoint])
     if any(it["history"] == report.history for it in answers.values()):
-        copies.note_answer(call, report.host, [report.text])
+        copies.note_answer(call, report.host, [report.text], ReasonCode.TAKEN_OVER)
 
 
 def has_refused(call: Call, host: str) -> bool:
