@@ -70,7 +70,7 @@ def _private_access(node: ast.AST) -> tuple[str, str] | None:
                 [owner, ast.Constant(str(name)), *_],
             )
             | ast.Subscript(
-                ast.Call(ast.Name("vars"), [owner]) | ast.Attribute(owner, "__dict__"),
+                ast.Call(ast.Name("vars"), [owner]) | ast.Attribute(owner, "__dict__") | owner,
                 ast.Constant(str(name)),
             )
         ) if _PRIVATE.fullmatch(name):

@@ -1,10 +1,13 @@
 """A library whose private names we use has an upper bound, so that `pip install` keeps working.
 
 To raise a bound, run `make test-newest BOUNDS=ignore`, and read what the library has changed about
-the names below. Private names of the standard library are not allowed: it cannot be bounded.
+the names below. Python has no upper bound, so code that uses its private names checks the version.
 """
 
+import dataclasses
 import re
+import runpy
+import sys
 from fnmatch import fnmatch
 from importlib import import_module, metadata
 from typing import NamedTuple
@@ -73,6 +76,9 @@ BOUNDS = (
     ),
 )
 
+STANDARD_LIBRARY = {"oned/src/oned": {("cli/lazy_dataclasses.py", "_create_fn")}}
+"""It has no public way to defer compiling the methods of dataclasses, which slows each start."""
+
 
 @pytest.mark.filterwarnings("ignore:(tag|type)Map is deprecated")  # It imports ldap3.
 @pytest.mark.parametrize("source", ["oned/src/oned", "operator/src/onezone_operator"])
@@ -83,7 +89,7 @@ def test_exactly_the_listed_private_names_are_used(source):
         if source.startswith(bound.distribution)
         for pattern, names in bound.uses.items()
         for name in names.split()
-    }
+    } | STANDARD_LIBRARY.get(source, set())
     used = set()
     for path in (ROOT / source).rglob("*.py"):
         file = path.relative_to(ROOT / source).as_posix()
@@ -121,6 +127,15 @@ def test_the_installed_library_still_has_the_names(bound):
         assert any(re.search(rf"\b{name}\b", file.read_text()) for file in files), name
 
 
+def test_dataclasses_is_not_patched_from_python_3_13_on(monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "version_info", (3, 13))
+        module = runpy.run_path(str(ROOT / "oned/src/oned/cli/lazy_dataclasses.py"))
+    before = dict(vars(dataclasses))
+    with module["compiled_on_first_use"]():
+        assert vars(dataclasses) == before
+
+
 def test_ldap3_can_be_imported_with_the_installed_pyasn1():
     assert import_module("oned.api.logins.ldap.client").ldap3.Connection
 
@@ -135,6 +150,7 @@ def test_ldap3_can_be_imported_with_the_installed_pyasn1():
         ("connection._sock = None", "_sock"),
         ("getattr(connection, '_sock', None)", "_sock"),
         ("vars(connection)['_sock']", "_sock"),
+        ("namespace['_create_fn']", "_create_fn"),
         ("call(_preload_content=False)", "_preload_content"),
         ("import queue\nclass A(queue.Queue[int]):\n def _put(self): ...", "_put"),
         ("from asyncio import Lock\nclass A(Lock):\n def f(self): self._locked = 1", "_locked"),
