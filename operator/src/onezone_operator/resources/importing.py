@@ -1,7 +1,8 @@
-"""``onedb import`` in a pod: as the dry run's Job, and as the first server's init container.
+"""Builds the containers that import an OpenNebula database with ``onedb import``.
 
-The init container writes a backup to a scratch volume, from which ``onedb prepare`` starts the zone
-as from any other.
+A Job does a dry run, and reports a digest of the source for a user to approve. Then the first
+server's init container does the import. It writes a backup to a scratch volume, from which ``onedb
+prepare`` starts the zone as from any other.
 """
 
 from __future__ import annotations
@@ -40,7 +41,10 @@ _PASSWORD_KEY = "password"  # noqa: S105 - the name of a key
 
 
 def secret_keys(source: ImportSource) -> Iterator[tuple[str, str, str]]:
-    """Yield (field, Secret, key) for each value that an import reads, apart from its storage's."""
+    """Yield (spec field, Secret name, key) for each Secret value that the import reads.
+
+    The credentials of the source's storage are not included.
+    """
     yield "oneKeySecretRef", source.one_key_secret_ref.name, naming.ONE_KEY
     if source.oned_conf_secret_ref is not None:
         yield "onedConfSecretRef", source.oned_conf_secret_ref.name, naming.CONFIG_KEY
@@ -51,7 +55,7 @@ def secret_keys(source: ImportSource) -> Iterator[tuple[str, str, str]]:
 
 
 def dry_run_name(zone: OneZone, source: ImportSource) -> str:
-    """The Job's name, which changes with everything in the spec that can change its result."""
+    """Return the name of the dry run's Job, with a hash of the settings that affect its result."""
     described = source.model_dump(exclude={"storage": {"s3": {"web_identity"}}})
     inputs: list[object] = [zone.metadata.uid, described, zone.spec.image, config_digest(zone)]
     inputs += [build_resources(zone, zone.spec.job_resources), zone.spec.outbound.model_dump()]
@@ -69,7 +73,7 @@ def dry_run_name(zone: OneZone, source: ImportSource) -> str:
 
 
 def build_dry_run_job(zone: OneZone, source: ImportSource) -> Manifest:
-    """The Job whose termination message is the dry run's result."""
+    """Build the Job that runs ``onedb import --dry-run``. Its termination message is the result."""
     volumes = [build_config_volume(zone), *build_import_volumes(source)]
     volumes += build_outbound_access(zone.spec.outbound).volumes
     container = _container(zone, source, "--dry-run")
@@ -95,12 +99,18 @@ def build_dry_run_job(zone: OneZone, source: ImportSource) -> Manifest:
 
 
 def build_import_container(zone: OneZone, source: ImportSource, approved: str) -> dict[str, Any]:
-    """The init container. It fails unless the source still has the approved digest."""
+    """Build the init container that converts the source database to a backup file.
+
+    It fails unless the source still has the digest ``approved``.
+    """
     return _container(zone, source, f"--approve={approved}", f"--to={CONVERTED}", "--force")
 
 
 def build_import_volumes(source: ImportSource) -> list[dict[str, Any]]:
-    """The volumes that the container mounts, apart from oned.conf and spec.outbound's."""
+    """Return the import container's volumes: scratch space, Secrets and the source's storage.
+
+    The caller adds those of oned.conf and ``spec.outbound``.
+    """
     files = [
         {"secret": {"name": name, "items": [{"key": key, "path": key}]}}
         for _, name, key in secret_keys(source)

@@ -19,7 +19,11 @@ def build_label_record(zone: OneZone) -> dict[str, str]:
 
 
 def build_label_patch(zone: OneZone, metadata: Manifest) -> Manifest | None:
-    """Return the merge patch that gives an object's metadata spec.labels; None if it has them."""
+    """Return the merge patch for an object's ``metadata``, or None if its labels are up to date.
+
+    The patch sets ``spec.labels``, removes the labels that have left the spec, and updates the
+    annotation that lists them.
+    """
     recorded = (metadata.get("annotations") or {}).get(KEYS_ANNOTATION)
     wanted = build_label_record(zone).get(KEYS_ANNOTATION)
     labels = metadata.get("labels") or {}

@@ -65,10 +65,11 @@ def with_digest(manifest: Manifest, *, of: Manifest | None = None) -> Manifest:
 
 
 def is_foreign(zone: OneZone, live: Manifest) -> bool:
-    """Whether an object under one of the zone's names belongs to something else.
+    """Return True if the existing object ``live`` does not belong to this OneZone.
 
-    An object without an owner but with the zone's label was kept from an earlier OneZone of the
-    same name. One with another owner, be it that earlier OneZone, must not be touched.
+    An object with owners belongs to it only if it is one of them, by uid. An object without owners
+    belongs to it if it has the zone's label: it was kept from an earlier OneZone of the same name.
+    Foreign objects must not be touched.
     """
     metadata = live.get("metadata", {})
     owners = metadata.get("ownerReferences") or []
@@ -78,6 +79,9 @@ def is_foreign(zone: OneZone, live: Manifest) -> bool:
 
 
 def has_zone_label(zone: OneZone, live: Manifest) -> bool:
-    """Whether it has the zone's label, the only mark on PVCs and on cert-manager's Secret."""
+    """Return True if the object ``live`` is labelled with this zone's name.
+
+    For PVCs and cert-manager's Secret, nothing else shows which zone they belong to.
+    """
     labels = live.get("metadata", {}).get("labels") or {}
     return bool(labels.get(naming.ZONE_LABEL) == zone.name)

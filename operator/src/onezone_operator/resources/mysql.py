@@ -33,7 +33,9 @@ def _items(mysql: MySqlCopy) -> dict[str, object]:
 
 
 def render_mysql(zone: OneZone) -> str:
-    """Return the items that follow BACKEND in the vector DB; empty without MySQL."""
+    """Return the MySQL items for ``DB = [...]`` in oned.conf, each after a comma; "" without
+    MySQL.
+    """
     if (mysql := zone.spec.database.mysql) is None:
         return ""
     return "".join(f', {name} = "{value}"' for name, value in _items(mysql).items())

@@ -136,9 +136,10 @@ def _container(zone: OneZone) -> dict[str, Any]:
 
 
 def _keys(zone: OneZone) -> Access:
-    """Return the access to the key that encrypts backups, if the spec has one.
+    """Return the ``Access`` to the keys for encrypted backups that the spec configures.
 
-    Only a standby's servers also get a recovery key, which decrypts.
+    That is the key that encrypts. A standby zone, which follows another zone's archive, also gets
+    the recovery key that decrypts that archive.
     """
     key = zone.spec.standby.recovery_key_secret_ref if zone.spec.standby else None
     return build_sealing_access(zone) + build_recovery_access(key, volume="standby-key")

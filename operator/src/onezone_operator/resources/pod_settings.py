@@ -91,12 +91,19 @@ def build_spread(zone: OneZone, placement: Placement | None = None) -> dict[str,
 
 
 def _stated(model: Model) -> dict[str, Any]:
-    """Dump a model without the empty lists and maps that the API server would drop."""
+    """Return a model as a dict, without the fields that have their default value.
+
+    This omits the empty lists and maps that the API server would drop.
+    """
     return model.model_dump(by_alias=True, exclude_defaults=True)
 
 
 def _attach(volume: Volume, volumes: list[dict[str, Any]]) -> dict[str, Any]:
-    """Append a user's volume to ``volumes``, unless its PVC is there, and return its mount."""
+    """Append a volume from ``spec.pods`` to the pod's ``volumes``, and return its mount.
+
+    If ``volumes`` already has the same PVC, nothing is appended, and the mount refers to that
+    entry.
+    """
     source = volume.model_dump(
         by_alias=True, exclude_none=True, exclude={"name", "mount_path", "read_only"}
     )

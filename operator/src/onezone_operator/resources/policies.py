@@ -115,16 +115,19 @@ def build_companion_rules(
     called: Mapping[str, int],
     outside_ports: tuple[int, ...],
 ) -> dict[str, Any]:
-    """The spec of a companion's policy. The clients of the API may call it too.
+    """Build the spec of a companion's NetworkPolicy.
+
+    If ``networkPolicy.clientsFrom`` is empty, any source may connect. Otherwise only those clients,
+    ``visitors`` and ``callers`` may.
 
     Args:
         zone: the zone.
-        name: the companion's.
-        port: where it listens.
-        visitors: who else may reach it.
-        callers: the companions that call it.
-        called: the ports of the companions that it calls.
-        outside_ports: what it connects to at any address.
+        name: the companion's name.
+        port: the port on which it listens.
+        visitors: further peers that may connect.
+        callers: the names of the companions that call it.
+        called: the port of each companion that it calls, by name.
+        outside_ports: the ports to which it may connect at any address.
     """
     clients = [_peer(each) for each in zone.spec.network_policy.clients_from]
     if clients:
@@ -143,7 +146,10 @@ def build_companion_rules(
 
 
 def find_operator_namespace(live: Manifest | None) -> str | None:
-    """Read the operator's namespace from the servers' policy, for the plugin."""
+    """Return the operator's namespace as the servers' NetworkPolicy ``live`` names it, or None.
+
+    The kubectl plugin needs this, since it cannot see the operator's settings.
+    """
     for rule in ((live or {}).get("spec") or {}).get("ingress") or []:
         for peer in rule.get("from") or []:
             if (peer.get("podSelector") or {}).get("matchLabels") == _OPERATOR_LABELS:

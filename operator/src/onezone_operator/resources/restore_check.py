@@ -1,6 +1,7 @@
 """Builds the Job that verifies the source of a restore before anything is changed.
 
-For a new zone, the Job also copies a sealed backup's bundle into a Secret, for the operator.
+For a new zone, the Job also decrypts the spec and Secrets in an encrypted backup, and copies them
+into a Secret for the operator.
 """
 
 from __future__ import annotations
@@ -45,7 +46,11 @@ def build_check_job(
     target: RecoveryTarget | None,
     key: SecretReference | None,
 ) -> Manifest:
-    """Build the Job. If it fails, its termination message says why."""
+    """Build the Job that runs ``onedb restore-check`` on the backup or archive at ``location``.
+
+    ``target`` is the point in an archive to restore to, and ``key`` names the Secret that decrypts
+    the source. If the Job fails, its termination message says why.
+    """
     access = build_access_to(storage, read_only=True) + build_recovery_access(key)
     access += build_outbound_access(zone.spec.outbound)
     command = ["onedb", "restore-check", location, *_options(target)]

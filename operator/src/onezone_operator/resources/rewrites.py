@@ -20,7 +20,10 @@ _VALUE_MAX = 512
 
 
 def build_rewrite(applied: Any, stored: Any) -> list[str]:
-    """Build the record of one field. Anything but a short text is recorded as its hash."""
+    """Return ``[applied, stored]``, the record of one rewritten field.
+
+    A value that is not a short string is replaced by its hash.
+    """
     return [
         value if isinstance(value, str) and len(value) <= _VALUE_MAX else digest(value)
         for value in (applied, stored)
@@ -28,7 +31,10 @@ def build_rewrite(applied: Any, stored: Any) -> list[str]:
 
 
 def read_rewrites(live: Manifest | None) -> Rewrites:
-    """Return an object's record. A damaged one counts as empty."""
+    """Return the rewrites in an object's annotation: [applied, stored] by the field's path.
+
+    The result is empty if the object or the annotation is missing, or the annotation is malformed.
+    """
     annotations = (live or {}).get("metadata", {}).get("annotations") or {}
     try:
         record = json.loads(annotations[naming.REWRITTEN_ANNOTATION])

@@ -72,8 +72,10 @@ def build_stateful_set(
 def build_disruption_budget(zone: OneZone, *, voters: int) -> Manifest:
     """Build the PodDisruptionBudget: as many servers may be down as the quorum allows.
 
-    An unready pod may be evicted only while the others are a quorum (IfHealthyBudget). During an
-    election all are briefly unready, and AlwaysAllow would let all of them be evicted.
+    A zone's only server may be evicted too. An unready pod may be evicted only while the others are
+    a quorum (IfHealthyBudget). During an election all are briefly unready, and AlwaysAllow would
+    let all of them be evicted. Only a copy of a zone whose servers may not run yet gets
+    AlwaysAllow.
     """
     # The pods of a closed copy are never ready, and would block every drain.
     policy = "AlwaysAllow" if zone.is_closed_copy else "IfHealthyBudget"
@@ -90,9 +92,9 @@ def build_disruption_budget(zone: OneZone, *, voters: int) -> Manifest:
 
 
 def tolerated_losses(voters: int) -> int:
-    """Return how many servers may be down.
+    """Return how many of ``voters`` servers may be down while a majority remains.
 
-    A single server may be evicted: it is not highly available anyway, and would block every drain.
+    For a single server, return 1: it is not highly available anyway, and would block every drain.
     """
     return max((voters - 1) // 2, 0) if voters > 1 else 1
 
