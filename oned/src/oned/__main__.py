@@ -7,7 +7,7 @@ from oned.cli import startup
 
 
 def main() -> None:
-    """Run the command, with a SIGTERM handler from the start.
+    """Run the ``oned`` command. As PID 1, first install a handler that exits on SIGTERM.
 
     The kernel drops a signal to a container's first process unless it has a handler. The server
     installs its own only after a second or two, and a pod deleted before that would use up its

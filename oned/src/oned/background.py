@@ -15,6 +15,9 @@ listed as the standing problem ``task_failing``, so that its server does not loo
 
 At shutdown, each component calls ``stop``, or ``wait`` for jobs that must not be interrupted.
 ``oned.server.assembly`` stops the components in order.
+
+Failures are counted by the task's ``name``, and logged with its ``fields``. Starting a task with a
+``key`` cancels the supervisor's previous task with that key.
 """
 
 from __future__ import annotations
@@ -64,6 +67,7 @@ class Supervisor:
     """
 
     def __init__(self, event: str = _FAILED) -> None:
+        """Create a supervisor without tasks. ``event`` is the log message for a task that fails."""
         self._event = event
         # Not a set: the simulator needs tasks to be cancelled in a reproducible order.
         self._unfinished: dict[asyncio.Task[Any], bool] = {}
@@ -96,7 +100,9 @@ class Supervisor:
         key: Hashable = None,
         **fields: object,
     ) -> None:
-        """Start a task that calls ``work``, and again after each failure, until it returns."""
+        """Start a task that calls ``work``, and retries after each exception until ``work``
+        returns.
+        """
         _ = self._start(name, self._restart_until_done(name, work, fields), key, None)
 
     def repeat(
@@ -185,6 +191,7 @@ class Supervisor:
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        """Cancel all tasks, and wait until they have ended."""
         await self.stop()
 
     def _start(
@@ -224,7 +231,10 @@ class Supervisor:
     async def _restart_until_done(
         self, name: str, work: Callable[[], Awaitable[object]], fields: dict[str, object]
     ) -> None:
-        """Call ``work`` until it returns, with a growing pause after each exception."""
+        """Call ``work`` until it returns, with a growing pause after each exception.
+
+        Each exception other than ``Retry`` is reported.
+        """
         pause = failed_at = 0.0
         while True:
             try:

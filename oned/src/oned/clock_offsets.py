@@ -41,10 +41,12 @@ class ClockOffsets:
     leap: Leap | None = None
 
     def candidates(self, now: int) -> list[int]:
-        """Return the times that a phone or identity provider may show when the zone's is ``now``.
+        """Return the Unix times that an outside clock, such as a phone's or an identity provider's,
+        may show.
 
-        They are the system clocks' time, the zone's, and the time before a leap, without
-        duplicates.
+        ``now`` is the zone's time. The result lists, without duplicates, the time on the system
+        clocks, ``now`` itself, and what the time would be without a leap that the zone has just
+        followed.
         """
         return [now + offset for offset in dict.fromkeys((self.shown, 0, self.former))]
 

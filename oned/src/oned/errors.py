@@ -45,6 +45,9 @@ class TemplateError(OnedError):
     """A template text does not parse. ``attribute`` and ``reason`` are as in a ``Failure``."""
 
     def __init__(self, *args: object, attribute: str = "", reason: str = "") -> None:
+        """Store the name of the faulty template ``attribute``, and the ``reason`` (by default
+        the message).
+        """
         super().__init__(*args)
         self.attribute, self.reason = attribute, reason or str(self)
 
@@ -80,6 +83,9 @@ class NewerRelease(StorageError):
     """
 
     def __init__(self, what: str) -> None:
+        """Build the message from the problem ``what``, and the advice to start the newer
+        release.
+        """
         super().__init__(f"{what}: start this server with the newer release again")
 
 

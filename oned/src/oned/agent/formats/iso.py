@@ -44,14 +44,18 @@ class Extent(NamedTuple):
 
 
 def build(label: str, name: str, content: bytes) -> bytes:
-    """Return an image with one file."""
+    """Return an image with the volume label ``label``, and one file ``name`` that holds
+    ``content``.
+    """
     return header(label, {name: len(content)}) + content + padding(len(content)) + TRAILER
 
 
 def header(label: str, sizes: Mapping[str, int]) -> bytes:
-    """Return the start of an image. The files follow in order, each with its ``padding``.
+    """Return the part of an image before the file data: descriptors, path tables and directories.
 
-    A path that ends in a slash is a directory. Every directory of a file must be listed.
+    ``sizes`` maps each path to its size in bytes. A path that ends in a slash is a directory, and
+    every directory of a file must be listed. The caller appends the files in the same order, each
+    with its ``padding``, and then ``TRAILER``.
     """
     trees = [_Tree(sizes, is_primary=True), _Tree(sizes, is_primary=False)]
     # The length of a table or directory does not depend on the sector numbers in it.
@@ -86,6 +90,9 @@ class _Tree:
     """The directories of the primary volume, with Rock Ridge, or those of Joliet."""
 
     def __init__(self, paths: Iterable[str], *, is_primary: bool) -> None:
+        """Arrange ``paths`` as the directory tree of the primary (Rock Ridge) or the Joliet
+        volume.
+        """
         self.is_primary = is_primary
         self.encoding = "ascii" if is_primary else "utf-16-be"
         self._keys = {
@@ -165,6 +172,9 @@ async def contents(read: Callable[[int, int], Awaitable[bytes]]) -> dict[str, Ex
 
     Directories end in a slash, as for ``header``. Links are left out. ``read`` takes an offset and
     a size. The result is empty if the data is not an ISO 9660 image.
+
+    Paths that a VM's context CD does not allow are left out too. No further directory is read after
+    ``_ENTRIES_READ_MAX`` entries.
     """
     volume = await read(16 * _SECTOR, _SECTOR)
     extents = dict[str, Extent]()
@@ -184,8 +194,9 @@ async def contents(read: Callable[[int, int], Awaitable[bytes]]) -> dict[str, Ex
 
 
 def _records(data: bytes) -> Iterator[tuple[str, int, Extent]]:
-    """Parse a directory, and yield the Rock Ridge name, flags and extent of each entry but
-    links.
+    """Parse a directory, and yield the Rock Ridge name, flags and extent of each entry.
+
+    Symbolic links and entries without a Rock Ridge name are skipped.
     """
     for start in range(0, len(data), _SECTOR):
         rest = data[start : start + _SECTOR]

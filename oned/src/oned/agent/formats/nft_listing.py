@@ -50,7 +50,11 @@ class Table(NamedTuple):
 
 
 def foreign_tables(listing: str) -> list[str]:
-    """Return the IP tables in the output of ``list tables`` that are not ours: ``ip filter``."""
+    """Return the ip, ip6 and inet tables in the output of ``nft list tables``, except the agent's
+    own.
+
+    Each is given as its family and name, such as ``ip filter``.
+    """
     tables = re.findall(r"^table ((?:inet|ip6?) [\w./-]+)$", listing, re.MULTILINE)
     return [table for table in tables if table not in TABLES]
 

@@ -126,7 +126,7 @@ chain from_host {{
 
 
 def render(ruleset: Ruleset, zones: Mapping[str, int]) -> str:
-    """Return an nft script that replaces both tables in one transaction.
+    """Return an nft script that replaces the agent's bridge and inet tables in one transaction.
 
     ``zones`` has the conntrack zone of each bridge.
     """
