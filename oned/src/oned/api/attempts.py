@@ -3,6 +3,8 @@
 A leader that has transferred leadership still answers the calls that it has received, so a new
 leader alone is no reason to give up. A call is *abandoned* only if, in addition, it has not been
 sent yet, or the old leader's machine has stopped acknowledging TCP packets.
+
+An ``Attempt`` tracks one HTTP request to a leader, and decides when to abandon it.
 """
 
 from __future__ import annotations
@@ -53,6 +55,7 @@ class Attempt:
     """
 
     def __init__(self, is_replaced: Callable[[], bool]) -> None:
+        """Track a new request. ``is_replaced`` returns True once another server is the leader."""
         self.is_unsent = False
         self.is_abandoned = False
         self.transport: asyncio.Transport | None = None
@@ -123,7 +126,9 @@ class Connector(aiohttp.TCPConnector):
     """An aiohttp connector that records a request's connection in the current ``Attempt``."""
 
     async def connect(self, *request: Any, **options: Any) -> aiohttp.connector.Connection:
-        """Return a connection, and update the current attempt's ``is_unsent`` and ``transport``.
+        """Return a connection, and record its transport in the ``Attempt`` that watches this task.
+
+        The attempt, if there is one, is marked as unsent until the connection is ready.
 
         Raises:
             TimeoutError: the attempt was abandoned while it waited for the connection.

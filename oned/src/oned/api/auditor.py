@@ -3,6 +3,9 @@
 A *note* is the audit record of a call that changed nothing, such as a login. Notes are queued in
 memory, and each server sends its own to the leader, which stores them in the audit table. The
 leader also copies the records of changes from the table to its log file, and deletes old records.
+
+The zone's *level* is the version of its stored data, which rises after all servers are upgraded. A
+*standby* is a read-only zone that copies another zone, its *primary*.
 """
 
 from __future__ import annotations
@@ -60,10 +63,11 @@ STORE_NOTES = Procedure("audit notes", NoteBatch, type(None), writes=True)
 
 
 def store_notes(call: Call, batch: NoteBatch) -> None:
-    """Insert a batch of notes into the audit table, and record it as its sender's latest.
+    """Add to ``call`` the changes that insert a batch of notes into the audit table.
 
-    Does nothing if it already is the latest, so a retry after a lost answer is harmless. Raises
-    ``Failure`` if the zone's level is too low for the audit table.
+    The batch's ID is stored as its sender's latest. If that ID is already stored, nothing is added,
+    so a retry after a lost answer is harmless. Raises ``Failure`` if the zone's level is too low
+    for the audit table.
     """
     call.require(RECORDS.level, "The audit trail")
     if SENDERS.get(call.reader, batch.sender.server_id) != batch.sender:
@@ -76,6 +80,7 @@ class Auditor:
     """Runs the periodic tasks of the audit trail. Each server has one instance."""
 
     def __init__(self, dispatcher: Dispatcher) -> None:
+        """Register the handler that stores other servers' notes. No task runs until ``start``."""
         self._changes = dispatcher.changes
         self._leader = dispatcher.leader
         self._services = services = dispatcher.changes.services

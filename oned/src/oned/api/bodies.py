@@ -49,6 +49,11 @@ class Bodies:
         seconds: float,
         refusal: Callable[[bytes, Work], Awaitable[web.Response | None]],
     ) -> None:
+        """Limit bodies to ``most`` bytes, and each wait for a body to ``seconds``.
+
+        ``refusal`` authenticates a long call from its first bytes, and returns an error response,
+        or None to accept the call.
+        """
         self.most = most
         self._seconds = seconds
         self._refusal = refusal
@@ -58,14 +63,16 @@ class Bodies:
     async def long(
         self, request: web.BaseRequest, start: bytes, work: Work
     ) -> AsyncIterator[bytes]:
-        """Authenticate the caller from ``start``, read the rest, and yield the complete body.
+        """Authenticate a long request, read the rest of its body, and yield the complete body.
 
-        The body's memory stays reserved in the budget until the block ends.
+        ``start`` is the part that was already read, which must contain the credentials. Until the
+        block ends, the body's size is charged to the memory budget of ``work.payer``, the calling
+        user.
 
         Raises:
             Refused: the caller could not be authenticated.
             TimeoutError: the budget had no room in time, or the body did not arrive in time.
-            web.HTTPRequestEntityTooLarge: the body exceeds ``most``.
+            web.HTTPRequestEntityTooLarge: the body exceeds ``self.most`` bytes.
         """
         refusal = await self._refusal(start[:SMALL], work)
         if refusal is not None:

@@ -60,7 +60,10 @@ class Clients:
         return str(client)
 
     def vouch(self, address: str) -> str:
-        """Return the signed ``CLIENT_HEADER`` value for a client; "" without address or key."""
+        """Return ``address`` and its signature, as the ``CLIENT_HEADER`` of a forwarded request.
+
+        Returns "" if ``address`` is empty or this server has no ``one_key``.
+        """
         cipher = self._vault.cipher() if address else None
         return f"{address} {cipher.sign(f'client address {address}')}" if cipher else ""
 

@@ -3,6 +3,9 @@
 Each route is translated to and from a procedure of ``oned.api.peer_calls``, which decides when to
 use it. Anyone can reach these routes, so each request has its own proof: a signature, a password
 or a token. The formats are frozen. The console's route is in ``oned.console.compat``.
+
+*Audit notes* are the audit records of calls that changed nothing. A *sign-on* is a login through
+OpenID Connect. An ``address`` is that of the client for whom a request is made.
 """
 
 from __future__ import annotations
@@ -63,6 +66,10 @@ class PrivateRoutes:
     def __init__(
         self, services: Services, forwarder: Forwarder, sign: Callable[[str, str], str]
     ) -> None:
+        """Fill ``routes`` with HTTP handlers, and register the functions that call older leaders.
+
+        ``sign`` takes a purpose and a text, and returns their signature by the zone's ``one_key``.
+        """
         self._services = services
         self._calls = services.peer_calls
         self._forwarder = forwarder
@@ -103,7 +110,10 @@ class PrivateRoutes:
             raise PeerFailure(Cause.UNAVAILABLE, failure) from None
 
     def _sign_notes(self, body: str) -> str:
-        """Return the signature of audit notes by the zone's member key; "" if there is no key."""
+        """Return the HMAC of ``body``, a JSON batch of audit notes, or "" if there is no key.
+
+        The key is the one in the database by which the zone's servers recognize each other.
+        """
         keys = recognition.read(self._services.database.reader)
         digest = hashlib.sha256(body.encode()).hexdigest()
         return hmac.new(keys[0], f"audit {digest}".encode(), "sha256").hexdigest() if keys else ""

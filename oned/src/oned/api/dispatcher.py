@@ -75,10 +75,11 @@ class Dispatcher:
         return self._answering.success(request, response, started)
 
     def _watch_client(self, request: Request) -> AbstractContextManager[object]:
-        """Return a context manager that cancels a read, but no write, if its client disconnects.
+        """Return a context manager that cancels a read-only call if its client disconnects.
 
-        A forwarded read that triggers a hook goes on too: a follower that has served such a read
-        repeats it here only to have the hook queued, and does not wait long.
+        It does nothing for a write, a call without a connection, or a forwarded read that triggers
+        a hook. A follower that has served such a read repeats it here only to have the hook queued,
+        and may disconnect before that is done.
         """
         envelope = request.envelope
         if request.method.writes or envelope.connection is None:
@@ -88,7 +89,10 @@ class Dispatcher:
         return self._disconnects.watch(envelope.connection, is_responding=envelope.is_responding)
 
     async def check_start(self, start: Envelope) -> bytes | None:
-        """Authenticate a long call from its first bytes. Return an error response, or None."""
+        """Authenticate a large request from its first bytes, before the rest is read.
+
+        Returns None if the request may continue, and otherwise the encoded error response.
+        """
         request = None
         try:
             request = parse.start(start, self._registry)

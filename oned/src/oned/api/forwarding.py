@@ -2,6 +2,9 @@
 
 A call that was sent is never retried, since it may have run even if its answer is lost. The caller
 is told that the outcome is unknown.
+
+A failure's *kind* tells the client whether a retry is safe. Servers of older releases do not state
+it in an HTTP header.
 """
 
 from __future__ import annotations
@@ -187,9 +190,9 @@ class Forwarder:
             hops: how often it was forwarded before.
             writes: whether it can change anything.
             linearizable: whether the caller requires a linearizable read.
-            is_slow: whether it is one of ``SLOW_METHODS``.
-            is_replaced: whether another server has become the leader: see ``attempts``.
-            client: the result of ``Clients.vouch``.
+            is_slow: whether to use the longer ``SLOW_TIMEOUT_SECONDS``.
+            is_replaced: returns True once another server leads, which ends the wait for a dead one.
+            client: the client's signed address, from ``Clients.vouch``.
 
         Raises:
             Unsent: the leader was replaced while the call waited for a connection.
@@ -237,7 +240,10 @@ class Forwarder:
 
 
 def _unreachable(error: Exception) -> str:
-    """Describe a failure to connect, with its cause if that is not the network."""
+    """Return the message for a failed connection to the leader.
+
+    It names the cause if that is a lack of file descriptors, a refused certificate or a DNS error.
+    """
     if descriptors.is_exhaustion(error):
         return f"{_UNREACHABLE}: this server has run out of file descriptors"
     if isinstance(error, aiohttp.ClientConnectorCertificateError):

@@ -1,6 +1,10 @@
 """Brings a server up to date before it answers, so that clients see their own writes.
 
 The *read barrier* waits until this server has applied everything that the leader has committed.
+
+A ``Tables`` value says how current this server's database is: ``CURRENT`` after the barrier,
+``BEHIND`` if the server has a leader but has not caught up, and ``UNCONFIRMED`` if it has no
+leader.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Passes the HTTP requests of calls to the dispatcher, and sends the answers within limits."""
+"""Passes the HTTP requests of calls to the dispatcher, and sends the answers within limits.
+
+A *call* is one XML-RPC request. A *long* request is authenticated before it is read to its end, and
+a long answer is streamed. ``work`` identifies whose share of CPU time and memory a call uses.
+"""
 
 from __future__ import annotations
 
@@ -141,7 +145,7 @@ class HttpCalls:
             connection.respond(answer)
 
     async def wait_until_answered(self) -> None:
-        """Wait until no call is in progress. Set ``is_stopping`` first."""
+        """Wait until no call is in progress. The caller must have set ``is_stopping``."""
         while self._in_progress:
             self._all_answered.clear()
             await self._all_answered.wait()
@@ -291,7 +295,10 @@ def _response(answer: bytes) -> web.Response:
 
 
 def _hops(text: str | None) -> int:
-    """Parse the hop count. An invalid value counts as the maximum."""
+    """Return how often a call was forwarded, given the value of its ``X-One-Hops`` header.
+
+    Returns 0 without the header, and ``HOPS_MAX`` for any value other than "1" or "2".
+    """
     if text is None:
         return 0
     return int(text) if text in ("1", "2") else HOPS_MAX
