@@ -1,8 +1,16 @@
 """Builds a program's click commands from its declaration.
 
-Each ``_add_*`` function registers a command whose callback is the nested function ``command``. In
-the callbacks, ``typed`` holds the unparsed arguments and options by name, ``identity`` the IDs or
-names of the objects, and ``form`` is "xml", "json", "yaml", or None for plain text.
+Each ``_add_*`` function registers a command whose callback is the nested function ``command``:
+
+- ``_add_list``: prints all objects. Its ``top`` repeats that until interrupted.
+- ``_add_show``: prints one object.
+- ``_add_orphans``: prints the IDs of the objects that no VM template uses.
+- ``_add_command``: calls or schedules an API method for each object, or creates ``multiple``
+  objects. With ``--dry``, it only prints the template.
+- ``_add_edit``: sends a template from ``file``, a pipe or the editor to an API method.
+
+In the callbacks, ``typed`` holds the unparsed arguments and options by name, ``identity`` the IDs
+or names of the objects, and ``form`` is "xml", "json", "yaml", or None for plain text.
 """
 
 from __future__ import annotations
@@ -51,9 +59,10 @@ def _nothing(_session: Session, _objects: list[_Element]) -> None:
 def build(
     program: Program, *, in_list: Prepare = _nothing, in_show: Prepare = _nothing
 ) -> ResourceGroup:
-    """Return a click group with ``list``, ``show`` and the commands that ``program`` declares.
+    """Return a click group with ``list`` and the other commands that ``program`` declares.
 
-    ``in_list`` and ``in_show`` may add data to the objects' XML before those commands print it.
+    ``in_list`` and ``in_show`` may add data to the objects' XML before ``list`` and ``show`` print
+    it.
     """
     group = ResourceGroup(
         name=f"{PREFIX}{program.noun}", help=f"Manage OpenNebula {program.plural}."
@@ -135,7 +144,10 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
 
 
 def _keep_only(pool: _Element, word: str, ids: set[str | None]) -> None:
-    """Remove from ``pool`` the ``word`` and QUOTAS elements whose ID is not in ``ids``."""
+    """Remove the objects whose ID is not in ``ids``, and their QUOTAS, from the XML list ``pool``.
+
+    ``word`` is the objects' tag, such as USER.
+    """
     for element in list(pool):
         if element.tag in {word, "QUOTAS"} and element.findtext("ID") not in ids:
             pool.remove(element)
@@ -251,7 +263,11 @@ def _add_command(group: click.Group, program: Program, declared: Command) -> Non
 def schedule(
     session: Session, resource: Resource, ids: list[int], words: list[Scalar], typed: inputs.Words
 ) -> None:
-    """Schedule an action for each object. ``words`` are its name and its arguments."""
+    """Add a scheduled action to each object in ``ids``, at the time that the options give.
+
+    ``words`` are the action's name and arguments. This turns on ``session.verbose``, so that each
+    success is printed.
+    """
     action, *arguments = words
     (text,) = inputs.values(session, [scheduling.template(str(action), arguments)], typed)
     session.verbose = True
@@ -282,7 +298,10 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
             ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
 
         def current() -> str:
-            """Fetch the text that the editor starts with; "" if appending or none is declared."""
+            """Fetch the current attributes as template text, for the editor to start with.
+
+            Return "" with ``--append``, or if the command declares no attributes to show.
+            """
             from oned.cli.toolkit import documents  # noqa: PLC0415 (as above)
 
             if append or not declared.shown:

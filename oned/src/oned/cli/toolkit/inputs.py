@@ -209,8 +209,9 @@ def template(
 ) -> str:
     """Return template text from the named file, from the options, or else from standard input.
 
-    ``--name`` overrides the template's NAME. With that option, or without ``required``, a template
-    that has options is read from standard input only if input is waiting there.
+    ``--name`` overrides the template's NAME. If the command can build a template from options,
+    standard input is optional when ``--name`` is given or ``required`` is False. It is then read
+    only if data is waiting there.
 
     Raises:
         CommandError: a file is combined with other options, or the input is missing or invalid.

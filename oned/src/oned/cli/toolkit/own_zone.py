@@ -28,13 +28,17 @@ from oned.server import identity
 
 
 def client_for(usual: Client, config_path: Path) -> Client:
-    """Return a client for the zone of the server that oned.conf describes.
+    """Return a client for the zone of the server whose oned.conf is at ``config_path``.
 
-    That is ``usual`` if it leads to that zone, or if this machine has no server. A path other than
-    the default one always means its own server, if that runs.
+    If ``config_path`` is not the default and its server runs, the client calls that server.
+    Otherwise ``usual`` is returned if it reaches the same zone, or if this machine has no server.
+    If it does not, the local server is called, provided that it runs and ONE_XMLRPC is unset.
+    Failing that, a ``usual`` that does not answer is returned, so that the command reports its
+    error.
 
     Raises:
-        CommandError: ``usual`` leads to another zone, and ONE_XMLRPC says so or the server is down.
+        CommandError: ``usual`` reaches another zone and cannot be replaced, or the server of a
+            non-default ``config_path`` is down and has no readable database.
     """
     is_named = config_path.absolute() != default_path().absolute()
     if not is_named and usual.endpoint in (DEFAULT_ENDPOINT, pod_endpoint(os.environ)):
@@ -120,7 +124,10 @@ def _local(usual: Client, config: Config) -> Client:
 
 
 def _host(address: str) -> str:
-    """Return the host at which this machine reaches its own port that listens on ``address``."""
+    """Convert a local listen address to the host part of a URL that connects to it.
+
+    A wildcard address becomes localhost, and an IPv6 address gets brackets.
+    """
     host = "localhost" if address in ("0.0.0.0", "::") else address  # noqa: S104
     return f"[{host}]" if ":" in host else host
 

@@ -26,7 +26,7 @@ group_option = click.option("-g", "--group", metavar="group", help="Only this gr
 
 
 def owner_filter(session: Session, user: str | None) -> int:
-    """Return the API's filter for ``--userfilter``."""
+    """Return the API's owner filter: the ID of ``user`` (a name or ID), or -2 (all) for None."""
     return _ALL if user is None else session.identify(Resource("user"), user)
 
 

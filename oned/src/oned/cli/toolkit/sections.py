@@ -57,10 +57,11 @@ def print_sections(session: Session, found: _Element, sections: Iterable[Section
 def _documents(
     session: Session, found: _Element, sections: Iterable[Section]
 ) -> Iterator[tuple[Section, _Element]]:
-    """Yield each section with its XML: the object ``found``, or the answer of its own method.
+    """Yield each section with the XML that it displays.
 
-    If such a call fails, a warning is printed, and that section and all later ones with a method
-    are skipped.
+    That is the object's XML, ``found``, unless the section names an API method, whose answer is
+    then fetched. Such a section is skipped if its ``when`` test rejects the object. If a call
+    fails, a warning is printed, and that section and all later ones with a method are skipped.
     """
     has_failed = False
     for section in sections:
@@ -80,7 +81,7 @@ def _documents(
 
 
 def _zone(session: Session) -> str:
-    """Return the zone's ID for a hint, or a placeholder if the server does not tell this user."""
+    """Fetch the zone's ID for a suggested command line. Return "ZONE" if the call fails."""
     try:
         return str(session.within(_HINT_SECONDS).zone_id())
     except ClientError:

@@ -33,6 +33,10 @@ class Session:
     def __init__(
         self, connect: Callable[..., Client], *, verbose: bool = False, is_directed: bool = False
     ) -> None:
+        """Create a session that calls ``connect`` for its client on first use.
+
+        ``is_directed`` means that the command line names the server or the zone.
+        """
         self._connect = connect
         self.verbose = verbose
         self.is_directed = is_directed
@@ -43,7 +47,7 @@ class Session:
         return self._connect()
 
     def of(self, name: str, password: str) -> Session:
-        """Return a session with the same front-end as another user.
+        """Return a new session that logs in to the same front-end as the user ``name``.
 
         The current session need not have credentials.
         """

@@ -90,6 +90,10 @@ class Table:
     """
 
     def __init__(self, columns: Iterable[Column], default: Iterable[str] = ()) -> None:
+        """Create a table that shows the columns named in ``default``, unless options choose others.
+
+        If ``default`` names none of them, all columns but the ``extra`` ones are shown.
+        """
         self.columns = {column.name: column for column in columns}
         shown = [column.name for column in self.columns.values() if not column.extra]
         self.default = [name for name in default if name in self.columns] or shown
@@ -195,7 +199,12 @@ class Table:
         options: ListOptions,
         width: int,
     ) -> list[int]:
-        """Compute the columns' widths: fit the content where required, then share the rest."""
+        """Return the width of each column, for a terminal that is ``width`` characters wide.
+
+        Adjustable columns, and those with IDs or addresses, grow to fit their ``cells``, unless
+        ``--size`` sets their width. Spare width goes to the expanding columns, except with
+        ``--no-expand``.
+        """
         adjusted = {column.name for column in self.chosen(options.adjust)}
         requested = {}
         for word in options.sizes:
@@ -229,7 +238,11 @@ class Table:
         return sizes
 
     def _shares(self, columns: Sequence[Column], options: ListOptions) -> list[float]:
-        """Return each column's share of the remaining width."""
+        """Return each column's weight for dividing the terminal's spare width; 0 if it gets none.
+
+        The weights come from ``--expand``, or else from the sizes of the columns that are declared
+        to expand.
+        """
         if options.expand == ["*"]:
             return [column.size for column in columns]
         asked = {}
@@ -371,7 +384,10 @@ def _cell(column: Column, text: str, size: int) -> str:
 
 
 def _without_formula(column: Column, text: str) -> str:
-    """Put an apostrophe before text that a spreadsheet would evaluate."""
+    """Put an apostrophe before a CSV cell that a spreadsheet would evaluate as a formula.
+
+    Signed numbers, a lone "-", and cells of ``symbolic`` columns are returned unchanged.
+    """
     is_formula = _FORMULA.match(text) and not _AMOUNT.fullmatch(text) and not column.symbolic
     return f"'{text}" if is_formula else text
 
@@ -398,7 +414,10 @@ def _terminal_width() -> int:
 
 
 def _page(text: str, options: ListOptions) -> None:
-    """Print, through $ONE_PAGER when it does not fit on the terminal."""
+    """Print ``text``, through $ONE_PAGER (default: more) if it is taller than the terminal.
+
+    ``--no-pager`` and ``--csv`` turn the pager off.
+    """
     if not text:
         return
     lines = text.count("\n") + 1

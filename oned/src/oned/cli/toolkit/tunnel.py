@@ -66,7 +66,11 @@ async def _relay(
     """
 
     async def send() -> None:
-        """Send local input until ``read`` returns None. After its end, wait to be cancelled."""
+        """Send local input into the tunnel, and return when ``read`` returns None to hang up.
+
+        At the end of the input, send an empty message and wait until cancelled, so that receiving
+        continues.
+        """
         while (block := await read()) is not None:
             with suppress(ConnectionError):  # the receiver reports the cause
                 await socket.send_bytes(block)
@@ -89,7 +93,10 @@ async def relay_stdio(socket: Socket, escape: bytes = b"") -> None:
     has_escaped = False
 
     async def read() -> bytes | None:
-        """Return the next block of standard input before ``escape``, or None after it."""
+        """Return the next block of standard input, cut off at the escape key.
+
+        Return None once that key was pressed, and b"" at the end of the input.
+        """
         nonlocal has_escaped
         if has_escaped:
             return None

@@ -39,9 +39,10 @@ class Listed(NamedTuple):
 
 
 def answering(session: Session) -> int | None:
-    """Return the ID of the session's zone, or None if that zone has never been in a federation.
+    """Return the ID of the session's zone, or None if it is a standalone zone with the ID 0.
 
-    Unlike ``Session.zone_id``, this needs no special rights.
+    None is also returned if the server lacks ``one.system.config``. Unlike ``Session.zone_id``,
+    this needs no special rights.
     """
     try:
         settings = session.document("one.system.config")
@@ -114,7 +115,7 @@ def identify_in(session: Session, zone_text: str, resource: Resource, text: str)
 
 
 def directory() -> Path:
-    """Return the user's directory for ``one_endpoint``."""
+    """Return ``~/.one``, which holds the files one_endpoint and one_zones."""
     return Path(os.environ.get("HOME", "/")) / ".one"
 
 
@@ -133,7 +134,10 @@ def remember(session: Session) -> bool:
 
 
 def _remembered(current: str) -> list[Listed]:
-    """Return the zones saved by ``remember`` if one has the endpoint ``current``, else none."""
+    """Return the zones that are saved in ``~/.one/one_zones``.
+
+    The list is empty if the file is unreadable, or if no saved zone has the endpoint ``current``.
+    """
     try:
         stored = json.loads((directory() / "one_zones").read_bytes())
         zones = [Listed(int(oid), str(name), str(endpoint)) for oid, name, endpoint in stored]

@@ -101,7 +101,8 @@ def carry_out(
     """Prepare this stopped server's database for the rebuild ``asked``, and print what was done.
 
     The first server rebuilds the zone from its own database or a backup. Any other server's
-    database is renamed, so that the server starts empty.
+    database is renamed, so that the server starts empty. Nothing is done if ``asked`` is None, or
+    was carried out before.
     """
     try:
         task = forced_bootstrap.prepare(
@@ -306,10 +307,12 @@ def _check_role(*, first_server: bool, inactive: bool) -> None:
 
 
 def _rollback(*, is_asked: bool, leads: bool) -> Rollback:
-    """Convert ``--roll-back-accounts`` (``is_asked``) to a ``Rollback``.
+    """Return ``Rollback.REQUIRED`` if ``--roll-back-accounts`` was given, else ``Rollback.NO``.
 
-    The option raises a usage error unless ``leads``: the restore creates a first server or is a dry
-    run, and is not for a standby.
+    Args:
+        is_asked: the option was given. It resets a federation's accounts to those of the backup.
+        leads: the restore creates a first server or is a dry run, and is not for a standby.
+            Otherwise the option raises a usage error.
     """
     if is_asked and not leads:
         raise click.UsageError("--roll-back-accounts needs --first-server, and no --standby")
