@@ -86,10 +86,10 @@ ALIASES = {f"onezone_operator.{old}": f"onezone_operator.{new}" for old, new in 
 
 
 def install(package: str = "onezone_operator") -> None:
-    """Register the ``ALIASES`` whose former module is a direct child of ``package``.
+    """Make the former names of the modules directly in ``package`` importable again.
 
-    This imports the current modules, adds former module paths to ``sys.modules``, and sets former
-    names on their modules or classes.
+    ``ALIASES`` maps former names to current ones. This imports the current modules, adds former
+    module paths to ``sys.modules``, and sets former names on their modules or classes.
     """
     for former, current in ALIASES.items():
         module, _, name = former.partition(":")
@@ -164,7 +164,7 @@ def pod_uses(spec: Any, namespace: str) -> Any:
 
 
 def awaited(step: Any) -> Any:
-    """Return ``step.awaited``, the attribute that replaces this function."""
+    """Return one word for what a reconciliation step waits for, or None if it does not wait."""
     return step.awaited
 
 

@@ -76,7 +76,11 @@ def build_affinity(zone: OneZone, *, is_server: bool) -> dict[str, Any]:
 
 
 def build_spread(zone: OneZone, placement: Placement | None = None) -> dict[str, Any]:
-    """Return the servers' ``{"topologySpreadConstraints": ...}``, or {} if there are none."""
+    """Return the servers' ``{"topologySpreadConstraints": ...}``, or {} if there are none.
+
+    They come from ``spec.scheduling``, adjusted by ``placement``, the operator's limit on the
+    servers in one failure domain.
+    """
     servers = {"matchLabels": naming.selector_labels(zone.name)}
     constraints = [
         constraint.model_dump(by_alias=True, exclude_none=True)

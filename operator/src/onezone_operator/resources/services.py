@@ -141,7 +141,10 @@ def build_console_service(zone: OneZone, *, ready_only: bool) -> Manifest:
 
 @compat.takes_address_type
 def build_leader_slice(zone: OneZone) -> Manifest:
-    """The leader's EndpointSlice without its endpoints, which belong to the leader's hook."""
+    """Build the leader's EndpointSlice without endpoints.
+
+    The elected leader writes those itself.
+    """
     metadata = build_metadata(zone, naming.leader_slice_name(zone.name))
     metadata["labels"] = {
         **metadata["labels"],
@@ -164,7 +167,10 @@ def build_leader_slice(zone: OneZone) -> Manifest:
 
 
 def second_slice_name(zone: OneZone) -> str:
-    """Return the name of the second IP family's slice, which the leader's hook derives likewise."""
+    """Return the name of the leader's EndpointSlice for a dual-stack zone's second IP family.
+
+    The servers derive the same name when they write to that slice.
+    """
     return f"{naming.leader_slice_name(zone.name)}-{_OTHER_FAMILY[zone.address_type].lower()}"
 
 
@@ -182,14 +188,15 @@ def build_second_slice(zone: OneZone) -> Manifest:
 
 
 def service_account_name(zone: OneZone) -> str:
-    """The account of the servers, and of Jobs that reach S3 by web identity."""
+    """Return the name of the servers' ServiceAccount, which some of the zone's Jobs use too."""
     return zone.name
 
 
 def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
     """Build the ServiceAccount, Role and RoleBinding for writing the leader's EndpointSlices.
 
-    Before a zone from a sealed backup has servers, its Job may also fill one Secret.
+    While a new zone is restored from an encrypted backup, the Role may also patch the Secret into
+    which a Job writes the backup's spec and Secrets.
     """
     bundle = {
         "apiGroups": [""],

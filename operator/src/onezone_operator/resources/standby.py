@@ -1,4 +1,7 @@
-"""Builds the setting, mounts and credentials with which a standby reads its primary's archive."""
+"""Builds the setting, mounts and credentials with which a standby reads its primary's archive.
+
+A *standby* is a zone that replicates another one, its *primary*, for disaster recovery.
+"""
 
 from __future__ import annotations
 

@@ -45,9 +45,10 @@ def file_location(storage: BackupStorage, zone: str, file: str) -> str:
 def build_access_to(
     storage: BackupStorage | None, *, read_only: bool = False, volume: str = ""
 ) -> Access:
-    """Build a container's access to a storage. S3 keys are only referenced in their Secret.
+    """Return the variables, mounts and volumes with which a container reaches ``storage``.
 
-    ``volume`` names the volumes, for a pod that reaches several storages.
+    The result is empty for None. S3 keys are only referenced in their Secret. ``read_only`` affects
+    only a PVC. ``volume`` names the volumes, for a pod that reaches several storages.
     """
     if storage is None:
         return Access()
@@ -123,6 +124,6 @@ def _files(volume: str, path: str, source: dict[str, Any]) -> Access:
 
 
 def _joined(*parts: str) -> str:
-    """Join path segments with "/". Those after the first lose outer slashes, and may be empty."""
+    """Join path segments with "/". After the first, strip outer slashes and skip empty ones."""
     first, *rest = parts
     return "/".join([first, *(part.strip("/") for part in rest if part.strip("/"))])

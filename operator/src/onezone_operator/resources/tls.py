@@ -16,13 +16,16 @@ _CLUSTER_DOMAIN = "cluster.local"
 
 
 def api_secret_name(zone: OneZone) -> str:
-    """The Secret that the API's certificate is in."""
+    """Return the name of the Secret with the API's certificate: the user's, or else the default."""
     reference = zone.api_secret_ref
     return reference.name if reference is not None else naming.tls_secret_name(zone.name)
 
 
 def read_pod_tls(spec: Manifest) -> TlsStatus | None:
-    """Return the protocols and certificate that a pod's spec configures; None without a server."""
+    """Return which API protocols a pod's ``spec`` serves, and any user's certificate Secret.
+
+    Return None if the pod has no ``oned`` container.
+    """
     containers = spec.get("containers", ())
     server = next((it for it in containers if it.get("name") == naming.CONTAINER), None)
     if server is None:
@@ -97,7 +100,7 @@ def build_certificate(zone: OneZone, hosts: tuple[str, ...]) -> Manifest:
 
 
 def is_address(host: str) -> bool:
-    """Whether it is an IP address."""
+    """Return True if ``host`` is an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(host)
     except ValueError:
@@ -106,5 +109,5 @@ def is_address(host: str) -> bool:
 
 
 def _normal(host: str) -> str:
-    """Normalize a DNS name or IP address as certificates do."""
+    """Return an IP address in its canonical form, or a DNS name in lower case."""
     return str(ipaddress.ip_address(host)) if is_address(host) else host.lower()

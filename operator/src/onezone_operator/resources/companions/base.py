@@ -1,4 +1,7 @@
-"""The interface of a *companion*: FireEdge or OneFlow, which the operator runs beside a zone."""
+"""The interface of a *companion*: FireEdge or OneFlow, which the operator runs beside a zone.
+
+A ``Link`` has what a companion must know about its zone, such as IDs, endpoints and the Raft term.
+"""
 
 from __future__ import annotations
 
@@ -94,7 +97,10 @@ class Companion(ABC):
 
     @abstractmethod
     def restarts_with(self, link: Link) -> object:
-        """Return the facts whose change requires a restart of the companion."""
+        """Return the values in ``link`` whose change must restart the companion.
+
+        Their hash goes into its pod template.
+        """
 
     def find_problem(self, zone: OneZone, link: Link) -> str:  # noqa: ARG002
         """Return why the companion cannot use ``api_url`` and how to fix that, or "" if it can."""
