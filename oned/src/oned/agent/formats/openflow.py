@@ -10,6 +10,9 @@ tap. A pair of patch ports takes the tap's place, and the flows connect the tap 
 Tags, learning and flooding thus stay the switch's work, and every frame passes the rules. Each tap
 has a number: it is its OpenFlow port and its conntrack zone, and the next one is ``<tap>+vm``.
 A packet that no flow passes on is dropped.
+
+A ``_Flow`` is a tuple of table, priority, match and actions. A *service* is an IP protocol with a
+port or ICMP type.
 """
 
 from __future__ import annotations
@@ -53,9 +56,10 @@ _Flow = tuple[int, int, str, str]
 
 
 def render(ruleset: Ruleset, numbers: Mapping[str, int], host_macs: Iterable[str]) -> list[str]:
-    """Return the flows of the taps in ``numbers``. No two have the same match.
+    """Return all flows that filter the taps in ``numbers``, as lines for ``ovs-ofctl``.
 
-    ``host_macs`` are the addresses at which the host itself listens on its switches.
+    ``numbers`` maps each tap's name to its number. ``host_macs`` are the addresses at which the
+    host itself listens on its switches. Flows with the same table, priority and match are merged.
     """
     ports = {number: ruleset["ports"][tap] for tap, number in sorted(numbers.items())}
     if not ports:
@@ -88,10 +92,10 @@ def _icmp6(*types: int, also: str = "") -> list[str]:
 
 
 def _pipeline() -> Iterator[_Flow]:
-    """Yield the flows for all ports that track connections, and deliver allowed packets and
-    replies.
+    """Yield the flows that track connections, and deliver allowed packets and their replies.
 
-    Tracking comes first, so that all checks see the reassembled packet and not its fragments.
+    They are the same for all ports. One more flow drops the frames of ``CLOSED_VLAN``. Tracking
+    comes first, so that all checks see the reassembled packet and not its fragments.
     """
     yield 0, 65534, f"dl_vlan={CLOSED_VLAN}", "drop"
     yield from ((_TRACK, 1, family, f"ct({_ZONE},table={_MACS})") for family in _FAMILIES)
@@ -202,8 +206,9 @@ def _port(number: int, port: Port) -> Iterator[_Flow]:
 def _group(ruleset: Ruleset, oid: str, conjunctions: Iterator[int]) -> Iterator[_Flow]:
     """Yield the flows for the rules of security group ``oid``.
 
-    Conjunction IDs are taken from ``conjunctions``. A conjunction needs a flow for each service and
-    each prefix, not for each pair.
+    Rules that restrict both services and addresses become conjunctive matches, whose IDs are taken
+    from ``conjunctions``. These need a flow for each service and each address prefix, not for each
+    pair.
     """
     by_remote: dict[tuple[bool, str, tuple[str, ...]], list[Rule]] = {}
     for rule in ruleset["groups"][oid]:
@@ -241,7 +246,10 @@ def _service_matches(rule: Rule) -> Iterator[str]:
 
 
 def _remotes(bounds: list[str], side: str) -> Iterator[str]:
-    """Yield CIDR matches that cover the addresses in ``[first, last]``. ``side`` is src or dst."""
+    """Yield CIDR matches that cover the IP range ``bounds``, given as its first and last address.
+
+    ``side`` selects the packet's address to match: "src" or "dst".
+    """
     first, last = map(ip_address, bounds)
     for start, free in _blocks(int(first), int(last)):
         if isinstance(first, IPv4Address):
@@ -251,7 +259,11 @@ def _remotes(bounds: list[str], side: str) -> Iterator[str]:
 
 
 def _blocks(first: int, last: int) -> Iterator[tuple[int, int]]:
-    """Split a range into aligned blocks, each as its start and its number of free bits."""
+    """Split the integers from ``first`` to ``last``, inclusive, into blocks that a bit mask can
+    match.
+
+    Yield ``(start, bits)`` for each aligned block of ``2**bits`` numbers.
+    """
     while first <= last:
         size = 1 << (last - first + 1).bit_length() - 1
         size = min(size, first & -first or size)

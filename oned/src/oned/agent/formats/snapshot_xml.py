@@ -53,7 +53,7 @@ def creation_time(snapshot_xml: str) -> int:
 
 
 def qcow2_files(domain_xml: str) -> dict[str, str]:
-    """Return the path of each writable qcow2 file, by target.
+    """Return the path of each writable qcow2 file, by the disk's target name, such as ``vda``.
 
     Only these disks can have snapshots.
     """
@@ -65,7 +65,12 @@ def qcow2_files(domain_xml: str) -> dict[str, str]:
 
 
 def check_loadable(domain_xml: str, memory_disk: str) -> None:
-    """Raise ``Failed`` if no revert could find a guest's memory in this disk, such as ``vda``."""
+    """Raise ``Failed`` if a revert could not load guest memory from ``memory_disk``, such as
+    ``vda``.
+
+    That is the case if another writable disk precedes it on the same bus, because QEMU reads the
+    memory from the first one.
+    """
     _put_first(_parse(domain_xml), memory_disk)
 
 
@@ -217,10 +222,17 @@ def _value(device: ET.Element, tag: str, key: str) -> str:
 
 
 def _resources(domain: ET.Element) -> dict[str, str]:
-    """Describe the hardware that must not change before a revert, as texts by label."""
+    """Return a summary of the domain's hardware, such as ``{"vCPUs": "2", ...}``.
+
+    A revert is refused if the summaries of the saved and the present domain differ.
+    """
 
     def devices(kind: str, tag: str, key: str) -> str:
-        """List the attribute ``key`` of ``tag``, and the PCI address, for each device of a kind."""
+        """Return a sorted, comma-separated list of the domain's ``kind`` devices, such as "disk".
+
+        Each is named by the attribute ``key`` of its child element ``tag``, followed by its PCI
+        address, if any.
+        """
         descriptions = (
             f"{name.get(key)}{_address(device)}"
             for device in domain.iterfind(f"devices/{kind}")

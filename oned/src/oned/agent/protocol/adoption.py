@@ -68,7 +68,10 @@ class AdoptImage(TypedDict):
 
 
 def is_device(path: str) -> bool:
-    """Whether the target of a disk's link is a block device, which no file driver may adopt."""
+    """Return True if ``path`` is under ``/dev``, but not under ``/dev/shm``.
+
+    A disk that links to such a path is a block device, which a driver for files must not adopt.
+    """
     return path.startswith("/dev/") and not path.startswith("/dev/shm/")  # noqa: S108
 
 

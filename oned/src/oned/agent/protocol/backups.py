@@ -27,7 +27,10 @@ def file_name(disk: str, increment: int) -> str:
 
 
 def staged(staging: str, vm: int) -> str:
-    """Return the directory with a backup's files. OpenNebula reads the VM's id from this path."""
+    """Return the directory under ``staging`` for the backup files of the VM with the ID ``vm``.
+
+    OpenNebula reads the VM's ID from this path.
+    """
     return f"{staging}/{vm}/backup"
 
 

@@ -36,7 +36,12 @@ def signed_url(
     now: float,
     seconds: int = 900,
 ) -> str:
-    """A URL with Signature Version 4 in its query, which allows this request for ``seconds``."""
+    """Return a presigned S3 URL (Signature Version 4) for one HTTP ``method`` on the object
+    ``key``.
+
+    Without ``key``, it is for the bucket itself. It is valid for ``seconds`` from the Unix time
+    ``now``.
+    """
     parts = urlsplit(bucket["url"])
     host = parts.netloc.lower().removesuffix(_DEFAULT_PORTS[parts.scheme])
     path = f"{parts.path}/{quote(key)}" if key else parts.path or "/"

@@ -13,7 +13,10 @@ _LAYER = re.compile(r"(.*?/([^/]+))\.snap/(?:\2\.snap/)*[^/]+")
 
 
 def disk_of(path: str) -> str:
-    """Return the path of a layer's disk: ``disk.0`` for ``disk.0.snap/3``. Other paths stay."""
+    """Return the path of a layer's disk: ``DIR/disk.0`` for ``DIR/disk.0.snap/3``.
+
+    Any other path is returned unchanged.
+    """
     match = _LAYER.fullmatch(path)
     return match[1] if match else path
 

@@ -13,7 +13,11 @@ PRIVATE_DIRECTORIES = ("/etc/one", "/var/lib/one", "/proc", "/sys")
 
 
 def refusal(path: str, source: ContextPath, private: Iterable[str] = PRIVATE_DIRECTORIES) -> str:
-    """Return why a normalized path may not be read, by the rules for images, or "" if it may."""
+    """Return the reason why the normalized ``path`` must not be read, or "" if it may be.
+
+    As for images, a path is refused if it is in a ``private`` directory, or in the
+    ``restricted_dirs`` of ``source`` but not in its ``safe_dirs``.
+    """
     if is_within(path, private):
         return "it is in a directory of OpenNebula or of the system"
     if is_within(path, source["restricted_dirs"]) and not is_within(path, source["safe_dirs"]):
