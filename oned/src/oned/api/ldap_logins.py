@@ -3,6 +3,8 @@
 A *session* is the ``user:password`` string that each call carries. Each server queries the LDAP
 directory itself. If the account must be created or changed, a follower passes the session to the
 leader, which queries the directory again: no server trusts another's check.
+
+The zone's *level* is a version number that determines which features it may use.
 """
 
 from __future__ import annotations
@@ -61,12 +63,18 @@ class DirectoryLogins:
     async def prepare(self, session: str, address: str, *, for_follower: bool = False) -> None:
         """Verify a session with the directory, and cache the result in the authenticator.
 
-        Creates or updates the user's account if it differs from the directory's entry. Does nothing
-        if the session needs no lookup, or this server was removed from its zone. With
-        ``for_follower``, a cached success is verified again, and the session is never forwarded.
+        Creates or updates the user's account if it differs from the directory's entry. A wrong
+        password raises nothing here: the authentication that follows rejects it. Does nothing if
+        the session needs no lookup, as for a local user or a cached login, or if this server was
+        removed from its zone.
+
+        ``for_follower`` means that a follower has sent the session. Then a cached success is
+        verified again, and the session is not forwarded further.
 
         Raises:
-            Failure: the directory or the leader is unavailable, or the zone's level is too low.
+            Failure: the directory is unavailable or busy, the zone's level is too low, or the
+                account cannot be updated. A federation's slave zone ignores the last case if the
+                user has only gained rights.
         """
         services = self._services
         authenticator = self._services.authenticator

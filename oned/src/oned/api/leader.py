@@ -1,4 +1,8 @@
-"""Finds the leader, and passes requests to it."""
+"""Finds the Raft leader, and passes requests to it.
+
+A request is either a client's XML-RPC call or a *procedure*, a typed call between the zone's
+servers (see ``oned.api.peer_calls``). A server's *endpoint* is its XML-RPC URL.
+"""
 
 from __future__ import annotations
 
@@ -66,10 +70,11 @@ class Leader:
         of leadership. A call that may have run is never repeated.
 
         Args:
-            procedure: see ``oned.api.peer_calls``.
-            request: its request.
-            uid: the user whose limit of concurrent calls applies; by default the procedure's own.
-            address: of the client for whom the call is made.
+            procedure: the procedure to run.
+            request: the argument for the procedure's handler.
+            uid: the user whose limit of concurrent calls applies. Calls without a user share one
+                limit for each procedure.
+            address: the IP address of the client for whom the call is made.
 
         Raises:
             PeerFailure: the handler failed, or no leader has replied.
@@ -92,7 +97,15 @@ class Leader:
         uid: int | None,
         address: str,
     ) -> _Reply:
-        """Run a procedure on the current leader like ``call``, but without a retry."""
+        """Try once to run a procedure on the leader, which may be this server, and return its
+        reply.
+
+        A call to another server first waits for a connection slot of the user ``uid``, or of the
+        procedure if ``uid`` is None. ``address`` is the client's IP address.
+
+        Raises:
+            PeerFailure: there is no slot, leader or reply, or the handler failed.
+        """
         database = self._database
         if database.leads():
             return await self.peer_calls.run(procedure, request, address)
@@ -125,9 +138,21 @@ class Leader:
     ) -> bytes:
         """Forward a client's call to the leader at ``endpoint``, and return the response.
 
-        The wait for a dead leader ends once it is replaced. A request that is still unsent then
-        goes to the successor, which may be this server. ``address`` is the client's; see
-        ``Forwarder.forward`` for the other arguments and the failures.
+        If another server becomes the leader before the request is sent, the request goes there
+        instead, even if that is this server. A request that was sent is never repeated.
+
+        Args:
+            endpoint: the leader's XML-RPC URL.
+            body: the encoded call.
+            hops: how often the call was forwarded before.
+            writes: whether the call can change anything.
+            linearizable: whether the client requires a linearizable read.
+            is_slow: whether the call needs the long timeout.
+            address: the client's IP address.
+
+        Raises:
+            Failure: there is no answer, for example because the leader died and was replaced. The
+                failure's kind says whether a write may have run.
         """
 
         async def send(to: str) -> bytes:

@@ -37,7 +37,10 @@ class LongList:
         return self.parts()
 
     def parts(self) -> Generator[str, None, None]:
-        """Yield the list in chunks. Close the generator to stop early."""
+        """Read the rows from the database, and yield the list's XML in chunks, with its root tags.
+
+        Close the generator to stop early.
+        """
         listing = self._listing
         root = listing.chosen.kind.pool_root
         yield f"<{root}>"
@@ -132,10 +135,11 @@ def first_rows(reader: Reader, listing: Listing, characters: int = CHUNK) -> tup
 
 
 def read(listing: Listing | Stream, reader: Reader) -> str | LongList | LongStream:
-    """Return a short list as a string, and a long one as a stream.
+    """Return a short list as an XML string, and a long one as an iterable of XML parts.
 
     Raises:
-        Failure: the list is too long, and the caller can request it in pages.
+        Failure: the list exceeds ``LIST_MAX``, and its API method supports ranges or pages. Other
+            lists have no limit.
     """
     if isinstance(listing, Stream):
         stream = LongStream(listing)

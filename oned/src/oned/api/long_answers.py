@@ -47,7 +47,7 @@ class LongAnswer:
         self._done = done
 
     async def write(self, send: Send) -> None:
-        """Pass all pieces to one call of ``send``."""
+        """Call ``send`` once, with a generator of the encoded response's pieces."""
         await send(self.pieces)
 
     def close(self) -> None:
@@ -70,12 +70,15 @@ class LongAnswers:
         self._budget = Budget(TOTAL, EACH)
 
     async def take(self, payer: Payer, answer: Any, again: Callable[[], Any]) -> LongAnswer:
-        """Reserve memory for an answer, waiting if necessary, and return it as a stream.
+        """Reserve memory for an answer, waiting if necessary, and return the answer as a stream.
+
+        Closing the stream releases the memory.
 
         Args:
-            payer: the calling user.
-            answer: a long string, or a list.
-            again: repeats the read; the answer is dropped while the call waits.
+            payer: the user whose share of the budget is used.
+            answer: a long string, or an iterable of a list's XML parts.
+            again: reads the answer again. If the call has to wait, ``answer`` is dropped to free
+                its memory, and the result of ``again`` is streamed instead.
         """
         size = len(answer) if isinstance(answer, str) else LISTING
         if not self._budget.try_take(payer, size):

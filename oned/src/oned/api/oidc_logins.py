@@ -81,10 +81,12 @@ class ProviderLogins:
         """Create or update a verified person's account, mark the attempt used, and return the user.
 
         Retries for up to ``LEADER_SECONDS``. Each attempt succeeds at most once, except in a
-        read-only zone, which cannot mark it.
+        read-only zone, which cannot mark it. A zone that cannot write accounts admits an existing
+        user unchanged, if the user has lost no group.
 
         Raises:
-            Failure: the person may not log in, or the zone has no leader.
+            Failure: the person may not log in, the account cannot be updated, or the zone has no
+                leader.
         """
         services = self._services
         sign_on = VerifiedSignOn(person, attempt, services.sources.token(16))

@@ -5,7 +5,8 @@ leader with ``Leader.call``, and any other member with ``PeerCalls.call``. A cal
 procedure's reply or raises ``PeerFailure``, and runs at most once.
 
 A zone may mix releases, so a procedure's name never changes, and new fields need defaults.
-Peers of 0.5 and earlier cannot read calls, and get a *fallback*: see ``oned.api.compat``.
+Peers of release 0.5 and earlier do not support these calls. For them a procedure can have a
+*fallback*, which sends the request over HTTP to the API port: see ``oned.api.compat``.
 """
 
 from __future__ import annotations
@@ -126,7 +127,10 @@ class PeerCalls:
         self._fallbacks: dict[str, Callable[[Destination, Any, str], Awaitable[Any]]] = {}
 
     def attach(self, channel: CallChannel) -> None:
-        """Make and serve calls through a node's channel. Until then, calls use their fallback."""
+        """Start sending and answering calls over ``channel``, the Raft node's peer connections.
+
+        Until a channel is attached, outgoing calls use their fallback.
+        """
         self._channel = channel
         channel.answer = self._answer
 
@@ -165,10 +169,11 @@ class PeerCalls:
     ) -> _Reply:
         """Run a procedure on another server, for the client at ``address``, and return its reply.
 
-        A peer that is merely disconnected does not get the fallback, which may lack TLS.
+        Uses the procedure's fallback if the peer is too old for these calls, or ``attach`` was not
+        called. A mere disconnection does not select the fallback, because that may lack TLS.
 
         Raises:
-            PeerFailure: the handler failed, or there is no reply.
+            PeerFailure: the request could not be sent, the handler failed, or there is no reply.
         """
         name = destination.member.name
         if self._channel is None or self._channel.lacks_support(name):

@@ -1,4 +1,8 @@
-"""The HTTP server of the public port. It listens, routes requests by path, and shuts down."""
+"""The HTTP server of the public port. It listens, routes requests by path, and shuts down.
+
+An XML-RPC request is a *call*. The optional SHARED_PORT serves the same API, but only while this
+server is a member of its zone. OneGate, the API for guests, has a port of its own.
+"""
 
 from __future__ import annotations
 
@@ -96,6 +100,7 @@ class ApiServer:
         keys: Sequence[Path] = (),
         call_channel: CallChannel | None = None,
     ) -> None:
+        """Build the API's services, dispatcher and routes. No port is opened until ``start``."""
         self._database = database
         self._config = config
         self.certificates = certificates
@@ -196,7 +201,10 @@ class ApiServer:
         )
 
     async def follow_membership(self) -> None:
-        """Close SHARED_PORT if this server was removed from its zone, and otherwise open it."""
+        """Close SHARED_PORT if this server was removed from its zone, and otherwise open it.
+
+        Does nothing unless the server is running. A failure to open the port is only logged.
+        """
         async with self._shared_port_lock:
             if self._listener is not None and not self._calls.is_stopping:
                 try:
@@ -205,7 +213,10 @@ class ApiServer:
                     _log.error("cannot listen on SHARED_PORT until a restart", error=str(error))
 
     async def stop(self) -> None:
-        """Stop listening, and give calls in progress a short time to finish."""
+        """Stop listening, close the tunnels and connections, and stop serving OneGate and peers.
+
+        Calls in progress get ``STOP_SECONDS`` to finish, and are then cancelled.
+        """
         if self._runner is not None:
             if self._listener is not None:
                 async with self._shared_port_lock:
@@ -223,7 +234,11 @@ class ApiServer:
             await self.certificates.stop()
 
     async def _drain_calls(self) -> None:
-        """Wait for calls in progress, then cancel the rest, which report an unknown outcome."""
+        """Wait up to ``STOP_SECONDS`` for calls in progress, then cancel those that remain.
+
+        Cancelled calls answer their clients with an error. From the start of the wait, each answer
+        closes its connection, and multicalls start no further call.
+        """
         self._calls.is_stopping = True
         self._dispatcher.refuse_queued_calls()
         with suppress(TimeoutError):

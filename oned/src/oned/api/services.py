@@ -1,4 +1,8 @@
-"""The state that all API calls of a server share."""
+"""The state that all API calls of a server share.
+
+A *session* is the ``user:password`` string that each call carries, and ``address`` is the client's
+IP address.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +39,7 @@ class Services(TransactionServices):
         keys: Sequence[Path] = (),
         metrics: Metrics | None = None,
     ) -> None:
+        """Create the shared state. ``keys`` are files that may hold the zone's encryption key."""
         self.metrics = metrics or Metrics()
         super().__init__(
             database,
