@@ -32,7 +32,10 @@ TEXT_MAX = 2048
 
 
 def pieces(text: str) -> list[str]:
-    """Split a text into chunks of ``TEXT_MAX`` characters, which the leader does not truncate."""
+    """Split ``text`` into chunks of at most ``TEXT_MAX`` characters.
+
+    The leader truncates any longer string in a reply.
+    """
     return [text[at : at + TEXT_MAX] for at in range(0, len(text), TEXT_MAX)]
 
 

@@ -21,7 +21,10 @@ _BLOCK_BYTES = 64 * 1024
 
 
 def serve(request: Mapping[str, Any], ready: Callable[[], None]) -> None:
-    """Connect to the requested service, call ``ready``, and relay data until one side ends."""
+    """Connect to the guest's service that ``request`` names, call ``ready``, and relay data.
+
+    Return when the guest's output ends, or the server closes this process's stdout.
+    """
     domain = Domain(request["uuid"])
     if request["service"] == "serial":
         stream = domain.open_console()
@@ -39,7 +42,11 @@ def serve(request: Mapping[str, Any], ready: Callable[[], None]) -> None:
 def _relay(
     receive: Callable[[int], bytes], send: Callable[[bytes], None], send_eof: Callable[[], None]
 ) -> None:
-    """Copy in both directions, until the guest's output ends or the server is gone."""
+    """Pass stdin to the guest with ``send``, and copy its output from ``receive`` to stdout.
+
+    ``send_eof`` is called at the end of stdin. Return when the guest's output ends, or the server
+    closes stdout. An ``OSError`` from copying the output is raised.
+    """
     ended: SimpleQueue[OSError | None] = SimpleQueue()
 
     def to_guest() -> None:
@@ -51,7 +58,10 @@ def _relay(
             send_eof()
 
     def from_guest() -> None:
-        """Copy the guest's output to stdout, and then put any error, and None, on ``ended``."""
+        """Copy the guest's output to stdout until it ends, and then wake the main thread.
+
+        The queue ``ended`` gets the ``OSError`` that stopped the copy, if any, and then None.
+        """
         try:
             while block := receive(_BLOCK_BYTES):
                 while block:

@@ -69,6 +69,11 @@ class _Source:
     """The source of an image: a URL, or a path without symbolic links."""
 
     def __init__(self, source: str, safe_addresses: list[str], reading: Reading) -> None:
+        """Store the absolute path or URL ``source``, without opening it.
+
+        ``safe_addresses`` are the restricted networks that a download may still reach. ``reading``
+        has options such as checksums and a rate limit.
+        """
         self.is_file = source.startswith("/")
         self.is_verbatim = reading.get("verbatim", False)
         self._source = source
@@ -77,7 +82,10 @@ class _Source:
         self._next_report = 0.0
 
     def say(self, line: str) -> None:
-        """Write ``line`` to the progress file, if there is one and it was not just written."""
+        """Replace the content of the progress file with ``line``, if the request names such a file.
+
+        The line is dropped if the last write was less than half of ``progress.SECONDS`` ago.
+        """
         if "progress" in self._reading and time.monotonic() >= self._next_report:
             self._next_report = time.monotonic() + progress.SECONDS / 2
             with open(self._reading["progress"], "w", encoding="utf-8") as file:
@@ -115,7 +123,11 @@ class _Source:
                     yield disk._replace(stream=Lookahead(meter))
 
     def _read_url(self) -> Generator[Entry, None, None]:
-        """Start the download and yield its disk. When resumed, verify its length and checksums."""
+        """Start the download, and yield the unpacked disk as the only item.
+
+        When the generator is advanced again, it reads the rest of the download, and raises
+        ``Failed`` if the length or a checksum is wrong.
+        """
         response = urls.open_url(self._source, self._safe_addresses)
         size = response.length
         with io.BufferedReader(response) as stream:
@@ -224,6 +236,7 @@ def _open_file(path: str) -> tuple[Any, int | None]:
     """Open a file for reading, and return it with its size in bytes.
 
     Raise ``Failed`` if it is missing, unreadable, not a regular file, or reached through a link.
+    Raise ``OSError`` if its directory is missing or inaccessible.
     """
     if not os.path.exists(path) and os.access(os.path.dirname(path), os.X_OK):
         raise Failed(

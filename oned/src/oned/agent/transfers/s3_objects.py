@@ -36,6 +36,7 @@ class _Refused(Failed):
     """S3 answered with an error."""
 
     def __init__(self, status: int, code: str) -> None:
+        """Build the error for an S3 response with this HTTP ``status`` and S3 error ``code``."""
         super().__init__(f"S3 answered {status} {code}".rstrip())
         self.status = status
 
@@ -73,8 +74,8 @@ class _Object:
     def abort_uploads(self) -> None:
         """Abort the object's unfinished multipart uploads.
 
-        If they cannot be listed, as when the access key lacks that right, their parts are left to
-        the bucket's lifecycle rules.
+        If S3 refuses to list them with status 403, 404 or 501, their parts are left to the bucket's
+        lifecycle rules. Other errors raise ``Failed``.
         """
         try:
             _, answer = self._request("GET", {"uploads": "", "prefix": self._key}, key="")

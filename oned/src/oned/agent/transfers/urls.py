@@ -1,4 +1,8 @@
-"""Opens a user's URL without letting it reach the host's own services or a cloud's metadata."""
+"""Opens a user's URL without letting it reach the host's own services or a cloud's metadata.
+
+Loopback, link-local and cloud metadata addresses are *restricted*: they are refused unless they are
+in one of the networks in ``safe_addresses``.
+"""
 
 from __future__ import annotations
 

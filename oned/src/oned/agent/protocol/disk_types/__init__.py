@@ -38,7 +38,12 @@ class DiskType(NamedTuple):
     copying_drivers: tuple[str, ...] = ()
 
     def with_driver(self, tm_mad: str) -> DiskType:
-        """Return this type, with ``clones_beside_image`` off if ``tm_mad`` is a copying driver."""
+        """Return this disk type as it behaves with the transfer driver ``tm_mad``.
+
+        The drivers in ``copying_drivers`` put a VM's clones in the system datastore instead of the
+        image's. For them, return a copy whose ``clones_beside_image`` is False, and otherwise
+        ``self``.
+        """
         is_copied = tm_mad in self.copying_drivers
         return self._replace(clones_beside_image=False) if is_copied else self
 

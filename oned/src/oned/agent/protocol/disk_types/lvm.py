@@ -34,7 +34,10 @@ def snapshot_prefix(name: str) -> str:
 
 
 def old_snapshot_names(name: str, number: int) -> tuple[str, str]:
-    """Return a snapshot's current name, and its name under OpenNebula 7.0's ``lvm`` driver."""
+    """Return two possible LV names for snapshot ``number`` of the volume ``name``.
+
+    The first is the one used now, and the second is that of OpenNebula 7.0's ``lvm`` driver.
+    """
     return f"{snapshot_prefix(name)}{number}", f"{name}_s{number}"
 
 

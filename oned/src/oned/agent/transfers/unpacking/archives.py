@@ -38,10 +38,14 @@ class Entry(NamedTuple):
 
 
 def find_disk(entry: Entry, member: str, file: BinaryIO | None) -> Generator[Entry, None, None]:
-    """Yield the only disk, or the named member, and then check the rest of the archive.
+    """Yield the one disk in the file ``entry``, which may be an archive, compressed, or plain.
 
-    Raise ``Failed`` if there is none, or more than one. A zip archive needs ``file``, a seekable
-    file with the entry's content, since its directory is at its end.
+    If ``member`` is not empty, it names the disk in the archive. Raise ``Failed`` if no file
+    matches. Advancing the generator again reads the rest of the archive, and raises ``Failed`` if
+    several match.
+
+    A zip archive needs ``file``, a seekable file with the entry's content, since its directory is
+    at its end.
     """
     walk = _Walk()
     disks = []
