@@ -40,9 +40,10 @@ _log = structlog.get_logger()
 
 @lru_cache(maxsize=256)
 def read_head(text: bytes) -> tuple[int, bool, str] | None:
-    """Return the body's length, whether the connection stays open, and ``X-Forwarded-For``.
+    """Parse a request line and its headers, or return None if the request is not simple.
 
-    Return None if the request is not simple.
+    Returns the body's length, whether the connection stays open, and the ``X-Forwarded-For``
+    header, which is "" if absent.
     """
     first, *lines = text.split(b"\r\n")
     if first != _REQUEST_LINE or not all(_HEADER.fullmatch(line.lower()) for line in lines):
@@ -81,6 +82,11 @@ class SimpleConnection(asyncio.Protocol):
         body_max: int,
         idle_seconds: float,
     ) -> None:
+        """Set up a connection that calls ``answer`` with the body of each simple request.
+
+        ``handler`` is aiohttp's protocol, which takes over at the first other request. The
+        connection is a member of ``connections`` until then, or until it closes.
+        """
         self.handler = handler
         self.address = self.forwarded_for = ""
         self.stays_open = True
@@ -107,7 +113,11 @@ class SimpleConnection(asyncio.Protocol):
         self._idle_timer = self._loop.call_later(self._idle_seconds, self._close_if_idle)
 
     def connection_lost(self, error: Exception | None) -> None:
-        """Forget the connection. A write continues, and ``oned.net.disconnects`` cancels a read."""
+        """Unregister the connection, wake a task that waits to send, and notify aiohttp's handler.
+
+        A running call is not cancelled here. ``oned.net.disconnects`` cancels it if it is
+        read-only.
+        """
         self._leave()
         self.transport.close()
         self.resume_writing()
@@ -149,7 +159,11 @@ class SimpleConnection(asyncio.Protocol):
             self.transport.pause_reading()
 
     def eof_received(self) -> bool:
-        """Return True to keep a half-closed connection open until its requests are answered."""
+        """Return whether to keep the connection open after the client has stopped sending.
+
+        True if a call is running and the transport supports half-closing. The connection then
+        closes after the last answer.
+        """
         self._has_ended = self._call is not None and can_half_close(self.transport)
         return self._has_ended
 
@@ -232,7 +246,7 @@ class SimpleConnection(asyncio.Protocol):
     # --- responses -----------------------------------------------------------------
 
     def respond(self, answer: bytes) -> None:
-        """Send a whole response. The next request waits until the client reads it."""
+        """Send the XML ``answer`` as a complete HTTP response, without waiting for the client."""
         self._write(whole(answer, stays_open=self.stays_open))
 
     async def prepare(self) -> None:
@@ -272,9 +286,11 @@ class SimpleConnection(asyncio.Protocol):
             self.transport.write(data)
 
     def pause_writing(self) -> None:
+        """Make senders wait. asyncio calls this when the send buffer is full."""
         self._writable = asyncio.Event()
 
     def resume_writing(self) -> None:
+        """Wake the senders that wait for room in the send buffer."""
         if self._writable is not None:
             self._writable.set()
             self._writable = None

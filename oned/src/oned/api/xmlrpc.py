@@ -3,6 +3,9 @@
 Any input yields either a ``MethodCall`` or a ``Fault``. Parsing stays cheap, because document types
 (and so entities) are rejected, and depth, parameters and strings are limited. The server limits the
 size of the body.
+
+The *session* is a call's first parameter, which holds the credentials. A *multicall*
+(``system.multicall``) carries several calls in one request.
 """
 
 from __future__ import annotations
@@ -77,10 +80,11 @@ _RANGE = {4: 1 << 31, 8: 1 << 63}
 
 
 def parse_call(body: bytes, limits: Limits = LIMITS) -> MethodCall:
-    """Read one ``methodCall``.
+    """Parse a request body, and return the method's name and parameters.
 
     Raises:
-        Fault: PARSE, TYPE or LIMIT; nothing else.
+        Fault: the body is malformed (PARSE), has an invalid value (TYPE), or exceeds ``limits``
+            (LIMIT).
     """
     if limits is LIMITS and (simple := simple_calls.read(body, limits.parameters)):
         if simple[0] != MULTICALL:
@@ -94,10 +98,12 @@ def parse_call(body: bytes, limits: Limits = LIMITS) -> MethodCall:
 
 
 def parse_in_pieces(body: bytes, limits: Limits = LIMITS) -> Generator[None, None, MethodCall]:
-    """Like ``parse_call``, but yield between the pieces of a long body.
+    """Parse a long request body, yielding after every ``PIECE`` bytes so that other work can run.
+
+    The generator's return value is the parsed call.
 
     Raises:
-        Fault: as ``parse_call`` does.
+        Fault: the body is malformed, has an invalid value, or exceeds ``limits``.
     """
     _check(body, limits)
     parser = etree.XMLParser(**_OPTIONS)
@@ -138,9 +144,10 @@ def parse_start(start: bytes, limits: Limits = LIMITS) -> MethodCall:
 
 
 def _first_elements(start: bytes) -> Iterator[Any]:
-    """Yield the method's name, values and parameters, parsing no further than the caller reads.
+    """Yield each complete ``methodName``, ``param`` and ``value`` element in a call's first bytes.
 
-    A pull parser is a reference cycle: it keeps what it was fed until the next garbage collection.
+    Raises ``Fault`` on invalid XML. The input is parsed lazily, because a pull parser is a
+    reference cycle, and keeps its input until the next garbage collection.
     """
     parser = etree.XMLPullParser(("end",), tag=("methodName", "param", "value"), **_OPTIONS)
     for at in range(0, len(start), _START_PIECE):
@@ -341,12 +348,12 @@ def _write(value: Answer) -> str:
 
 
 def write_success(value: Answer) -> bytes:
-    """Encode a success as OpenNebula's result array."""
+    """Encode a response with OpenNebula's result array for a success: ``[True, value, 0]``."""
     return "".join((_SUCCESS, _write(value), _SUCCESS_END)).encode()
 
 
 def write_success_in_pieces(text: Iterable[str]) -> Generator[bytes, None, None]:
-    """Like ``write_success``, for one long string that is generated in parts."""
+    """Yield, in pieces, an encoded success response whose value is the joined parts of ``text``."""
     yield f"{_SUCCESS}<value><string>".encode()
     for part in text:
         for start in range(0, len(part) or 1, PIECE):  # The sender pauses after an empty one too.
@@ -362,7 +369,7 @@ def write_failure(text: str, code: int, object_id: int = -1) -> bytes:
 
 
 def write_answer(value: Answer) -> bytes:
-    """Encode a response with this one value, as introspection does."""
+    """Encode a response that holds only ``value``, without OpenNebula's result array around it."""
     return "".join((_PARAM, _write(value), _PARAM_END)).encode()
 
 

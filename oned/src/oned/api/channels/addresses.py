@@ -14,9 +14,10 @@ PATH = "/addresses"
 async def answer(
     services: Services, forwarder: Forwarder, request: web.BaseRequest
 ) -> web.Response:
-    """Authenticate the client, and return the confirmed addresses of ``host`` as a JSON list.
+    """Return the IP addresses of the server named by the query's ``host``, as a JSON list.
 
-    These are the addresses to which this server itself would forward a call while DNS fails.
+    These are the addresses to which this server itself would forward a call while DNS fails. A
+    request that is not an authenticated GET gets an HTTP error.
     """
     if request.method != "GET":
         return Refusal(405, "Addresses are asked for with GET", {"Allow": "GET"}).response

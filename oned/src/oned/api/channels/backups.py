@@ -136,8 +136,8 @@ class Backups:
     ) -> web.StreamResponse:
         """Take a backup, stream it to the client, and record the outcome in the metrics.
 
-        Returns the response, which is HTTP 503 if no backup could be taken. ``is_current`` is
-        reported in ``CURRENT_HEADER``.
+        Returns the response, which is HTTP 503 if no backup could be taken. ``is_current`` means
+        that this server has every acknowledged write, and is reported in a header.
         """
         started = self._now()
         size = 0
@@ -184,7 +184,11 @@ class Backups:
 async def _send(
     request: web.BaseRequest, path: Path, export: Export, headers: list[tuple[str, str]]
 ) -> tuple[web.StreamResponse, bool]:
-    """Stream the file. Return the response, and whether it was sent completely."""
+    """Stream the backup at ``path``, with its checksum and log index in the headers.
+
+    Returns the response, and whether it was sent completely. If not, the connection has been
+    aborted.
+    """
     response = web.StreamResponse(
         headers=[
             (CHECKSUM_HEADER, export.checksum),

@@ -45,6 +45,10 @@ class Budget:
     """
 
     def __init__(self, bytes_max: int, members_max: int, evicted: Callable[[str], object]) -> None:
+        """Set the limits.
+
+        ``evicted`` is called with the address of each member closed at a limit.
+        """
         self._bytes_max = bytes_max
         self._members_max = members_max
         self._evicted = evicted
@@ -55,9 +59,10 @@ class Budget:
         self._holders: Counter[int] = Counter()
 
     def join(self, member: Member, address: str) -> None:
-        """Add a connection.
+        """Register ``member`` as a connection from ``address``.
 
-        Over the limit, close the newest one of the address that has the most.
+        If there are then too many connections, close the newest connection of the address that has
+        the most. That may be ``member`` itself.
         """
         self._address_of[member] = address
         self._members.setdefault(address, {})[member] = 0

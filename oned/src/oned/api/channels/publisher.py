@@ -1,6 +1,8 @@
-"""Publishes OpenNebula's events over ZeroMQ.
+"""Publishes OpenNebula's events, about API calls and objects' state changes, over ZeroMQ.
 
-Subscribers say which topics they want, so an event that nobody wants is never built.
+Subscribers name the topics that they want by prefix, so a message that nobody wants is never built.
+They share a *budget* of connections and memory, and some are *evicted* (disconnected) when it is
+exceeded.
 """
 
 from __future__ import annotations
@@ -62,6 +64,7 @@ class Publisher:
             self._tasks.keep("event port", self._serve)
 
     async def stop(self) -> None:
+        """Close the event port, and disconnect all subscribers. Queued events are not sent."""
         await self._tasks.stop()
 
     def wants(self, method: str) -> bool:

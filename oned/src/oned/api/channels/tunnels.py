@@ -2,6 +2,9 @@
 
 Each server connects to the host itself, so a failover does not affect a tunnel. A block is
 read only after the previous one was passed on, so a slow end slows the other one down.
+
+The copying functions wrap each send in ``charged``, which counts its CPU time against the user's
+fair share.
 """
 
 from __future__ import annotations
