@@ -41,20 +41,27 @@ _log = structlog.get_logger()
 
 
 async def no_shell(host: str, _script: str) -> str:
-    """Raise ``Unreachable``. This is the ``Shell`` of a server without an SSH driver."""
+    """Raise ``Unreachable`` instead of running the script.
+
+    Used on a server without an SSH driver.
+    """
     raise Unreachable(f"this server has no SSH driver to reach {host}")
 
 
 async def no_probe(_endpoint: str) -> None:
-    """Return None, as if no server had answered. This is the default ``Probe``."""
+    """Return None, as if no server had answered at the URL.
+
+    This is the default for the function that queries the servers of a copy's original.
+    """
     return
 
 
 async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: float = 1) -> Result:
     """Run the query's ``scripts`` on their machines and probe its ``endpoints``, concurrently.
 
-    The result's details have ``outputs`` and ``errors`` by machine, and the answers of ``servers``
-    by URL. ``factor`` multiplies the scripts' timeout.
+    The result's details have three mappings: ``outputs`` and ``errors`` by machine name, and
+    ``servers``, with the answer of each endpoint URL that answered. ``factor`` multiplies the
+    scripts' timeout.
     """
     arguments = cast("dict[str, Any]", query)
     endpoints = arguments.get("endpoints", ())
@@ -80,7 +87,11 @@ async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: fl
 
 
 async def settle_copy(changes: Changes) -> None:
-    """Store an undecided copy as active or inactive. If the zone is inactive, log why."""
+    """If this zone is a copy that is still looking for its original, decide whether it may be
+    active.
+
+    The verdict is stored. For any inactive zone, a warning with the reason is logged.
+    """
     if changes.services.phase is Phase.ASKING:
         await changes.decide(copies.settle)
     if advice := activation.advice(changes.services.database.reader):
@@ -108,6 +119,7 @@ class AskingFirst:
     """
 
     def __init__(self, driver: Driver, shell: Shell, changes: Changes) -> None:
+        """Wrap ``driver``. ``shell`` runs the script that detects another leader on a host."""
         self._driver = driver
         self._shell = shell
         self._changes = changes

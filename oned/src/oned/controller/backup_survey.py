@@ -2,6 +2,9 @@
 
 That comparison is a *survey*. It is *open* until every directory of the datastore has been
 compared. The next leader repeats an open survey.
+
+A backup's *source* is its identifier in the datastore, and its *label* is a short text stored with
+it.
 """
 
 from __future__ import annotations
@@ -50,6 +53,7 @@ class BackupSurveys:
     def __init__(
         self, changes: Changes, links: Links, tasks: Tasks, attempted: Callable[[], None]
     ) -> None:
+        """Set up the surveys. ``attempted`` is called after each attempt at one."""
         self._changes = changes
         self._links = links
         self._tasks = tasks
@@ -87,6 +91,10 @@ class Survey:
     """One attempt to compare a datastore. Each ``turn`` asks another host, if there are several."""
 
     def __init__(self, changes: Changes, ask: Ask, datastore: int, turn: int = 0) -> None:
+        """Set up one attempt to survey a datastore.
+
+        ``ask`` sends a query to a host. ``turn`` is the attempt's number, and selects the host.
+        """
         self._changes = changes
         self._send = ask
         self._oid = datastore
@@ -96,9 +104,11 @@ class Survey:
         self._is_silent = False
 
     async def run(self) -> None:
-        """Compare the remaining directories.
+        """Compare the datastore's remaining directories with the zone's images, and store the
+        result.
 
-        Then end the survey, or store its error and what is left.
+        If all succeed, the survey ends. Otherwise it stays open, with an error and the directories
+        to retry.
         """
         try:
             self._waiting = await self._directories()
@@ -113,9 +123,11 @@ class Survey:
         await self._changes.decide(comparison.conclude, self._oid, message, left)
 
     async def _directories(self) -> list[Directory]:
-        """Return the uncompared directories that exist in the datastore or that an image refers to.
+        """Return the directories to compare, each with the IDs of the images that refer to it.
 
-        Raises ``Failure`` if the datastore is empty although the zone lists backups in it.
+        These are the ones that an earlier attempt has left, or else all that exist in the datastore
+        or that an image refers to. Raises ``Failure`` if the datastore is empty although the zone
+        lists backups in it.
         """
         present = set(filter(comparison.DIRECTORY.fullmatch, await self._list("directories", "")))
         images = defaultdict[str, list[int]](list)

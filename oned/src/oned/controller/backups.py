@@ -36,7 +36,11 @@ class BackupQueue:
         self._has_moves.set()
 
     def zone_changed(self) -> None:
-        """Wake ``run`` if backups are queued. A VM, a backup job or a host's fence has changed."""
+        """Wake the loop that starts backups, unless the queue is empty.
+
+        Called when a VM, a backup job or a host's fencing state has changed, which may unblock a
+        backup.
+        """
         if not self._is_empty:
             self._has_changed.set()
 

@@ -4,6 +4,9 @@ A *plan* lists what to verify on one host, such as its networks and datastores. 
 problems that a check has found. They are stored with the plan's *basis*, which identifies the
 requirements that were checked. So a new leader runs only the missing checks, and an unchanged zone
 runs none.
+
+The *planner* builds the plans from the zone's hosts, networks and datastores. A host is *reporting*
+while the leader has a current monitoring report from it.
 """
 
 from __future__ import annotations
@@ -159,11 +162,12 @@ class Checker:
         return int(self._changes.services.sources.shown_time())
 
     async def _check_now(self, request: Request) -> Outcome:
-        """Check the requested host, after testing a new login and fetching a new report.
+        """Check the requested host, after testing a new SSH login to it.
 
-        A registered host's findings are stored, its automatic rechecks are restarted, and the
-        outcome lists only what was skipped. A negative ID means a storage host, whose findings are
-        returned instead.
+        For a registered host, this fetches a new monitoring report, stores the findings and
+        restarts the automatic rechecks. The returned outcome lists only the skipped tests. A
+        negative ID means a machine that only a datastore names: its findings are returned, not
+        stored. In both cases the connection is replaced if a new login has more Unix groups.
         """
         oid = request["id"]
         await self._is_loaded.wait()
@@ -234,8 +238,10 @@ class Checker:
                     await asyncio.sleep(0)
 
     def _begin_if_due(self, oid: int) -> None:
-        """Start to check a host if its plan has changed, or it has just been enabled or has
+        """Start an automatic check if the host's plan has changed, or the host was enabled or
         recovered.
+
+        A host that has never reported is skipped.
         """
         plan = self._changes.read(self._planner.plan, oid)
         if plan is None or plan.host is None or not plan.host.has_reported:
@@ -247,9 +253,10 @@ class Checker:
             self._tasks.start(("check", oid), partial(self._recheck, oid, (0, *RECHECK_SECONDS)))
 
     async def _recheck(self, oid: int, pauses: Sequence[float]) -> None:
-        """Check a host after each of ``pauses``, until its current plan has no findings.
+        """Check a host repeatedly, sleeping for the next of ``pauses`` seconds before each attempt.
 
-        A pause of 0 forces a check. An attempt is skipped while the host is down.
+        Stops early once the host's current plan has no findings, except that an attempt with a
+        pause of 0 is always made. An attempt is skipped while the host is down.
         """
         for pause in pauses:
             stored = self._changes.read(findings.load, oid)
@@ -281,10 +288,11 @@ class Checker:
     def _prepare(
         self, call: Call, oid: int, plan: Plan, on_request: list[str] | None
     ) -> Examination:
-        """Build the ``Examination`` that runs a host's plan with those other hosts that are up.
+        """Return an ``Examination``, ready to run, that checks the host ``oid`` against ``plan``.
 
-        ``on_request`` is None for an automatic check. A requested one starts with these findings,
-        and also tests the fence device.
+        Other hosts help with some tests; those that are down are left out. ``on_request`` is None
+        for an automatic check. For a requested check it has the findings so far, and the host's
+        fence device will be tested too.
         """
         peers = [it.name for it in plan.peers if not self._is_down(call, it.oid)]
         is_idle = not call.load(Host, oid).vms

@@ -76,10 +76,11 @@ async def wait_until(condition: Callable[[], bool]) -> None:
 
 
 async def wait_for_rest(changes: Changes) -> Result:
-    """Wait until the comparison has ended or only failing sources are left, and return ``done``.
-
-    This answers ``comparison.AWAIT_QUERY``. The result is the same after a timeout of
+    """Wait until the comparison has ended or only failing sources are left, at most
     ``WAIT_SECONDS``.
+
+    Always returns the outcome ``done``, even after a timeout. This answers
+    ``comparison.AWAIT_QUERY``.
     """
     await wait_until(lambda: comparison.is_at_rest(changes.services.database.reader))
     return Result(outcome="done")
@@ -94,6 +95,10 @@ class Comparer:
     def __init__(
         self, changes: Changes, links: Links, tasks: Tasks, progressed: Callable[[], None]
     ) -> None:
+        """Set up the comparison.
+
+        ``progressed`` is called when waiting VMs may have become free to start.
+        """
         self._progressed = progressed
         self._changes = changes
         self._links = links
@@ -137,7 +142,9 @@ class Comparer:
         self._wake.set()
 
     def _is_ended_vm(self, change: RowChange) -> bool:
-        """Return True if the change stores a VM as DONE that the comparison lists as ended."""
+        """Return True if ``change`` writes a VM in state DONE whose comparison result is
+        ``ENDED``.
+        """
         if (
             change.table != Vm.KIND.table
             or (change.after or {}).get("state") != State.DONE.value[0]
@@ -146,10 +153,11 @@ class Comparer:
         return comparison.standing(self._reader, int(change.key or 0)) is Standing.ENDED
 
     async def _run(self) -> None:
-        """Drive the comparison after each relevant change, until cancelled.
+        """Advance the comparison after each relevant row change, until cancelled.
 
-        It updates the list of sources, starts a survey task for each, holds the addresses of
-        differing VMs in changed networks, and concludes when no source is awaited.
+        Each pass updates the list of sources and starts a survey task for each. If a network has
+        changed, it puts the addresses of differing VMs on hold again. It closes the comparison when
+        no source is awaited, and starts the task that keeps surveying differing VMs.
         """
         self._has_other_zone = self._has_other_networks = self._has_news = True
         await self._index()
@@ -253,9 +261,11 @@ class Comparer:
             raise Unreachable(error)
 
     async def _read_shared(self, host: str, mounts: list[str]) -> None:
-        """Add ``mounts`` to the sources, and compare the shared datastores that a host can read.
+        """Compare the shared datastores that ``host`` can read, after storing ``mounts`` as new
+        sources.
 
-        They come before the host, because they have the records of its guests. After
+        ``mounts`` are the paths of shared datastores that the zone does not know. Datastores are
+        compared before the host, because they hold the files that describe its guests. After
         ``EAGER_READERS`` attempts at a datastore, this only waits for a survey in progress.
         """
         assert self._sites is not None
