@@ -11,4 +11,4 @@ async def run(changes: Changes) -> None:
 
 
 def repair(call: Call, after: int) -> None:
-    """Change nothing, and report that no batch follows."""
+    """Do nothing, and return None, which told callers that no further records need a repair."""

@@ -30,6 +30,10 @@ class AliasFinder:
     """
 
     def __init__(self, aliases: Mapping[str, str]) -> None:
+        """Index ``aliases``, which maps each former name to the current one.
+
+        Nothing is installed yet.
+        """
         self._aliases = aliases
         self._current_package = cache(self._current)
         self._attributes: dict[str, dict[str, str]] = {}
@@ -67,8 +71,9 @@ class AliasFinder:
         return None
 
     def _current(self, name: str) -> str:
-        """Return a module's current name: ``name`` if it has not moved, "" for a dissolved
-        package.
+        """Return the current name of the module ``name``, which is the same if it has not moved.
+
+        Return "" for a former package whose modules went to different places.
         """
         if name in self._aliases:
             return self._aliases[name]
@@ -121,14 +126,23 @@ class _Member:
     """A descriptor that forwards a former member to another one, or to a function or property."""
 
     def __init__(self, current: str) -> None:
+        """Create a descriptor that forwards a former class member to ``current``.
+
+        ``current`` is another member's name, or the ``module:name`` of a function or property.
+        """
         self._current = current
 
     def __get__(self, instance: object, owner: type) -> object:
+        """Return the value of the member, function or property that replaces the former member."""
         if ":" in self._current:
             return _resolve(self._current).__get__(instance, owner)
         return getattr(owner if instance is None else instance, self._current)
 
     def __set__(self, instance: object, value: object) -> None:
+        """Assign to the renamed member.
+
+        Raise AttributeError if a function or property serves the alias.
+        """
         if ":" in self._current:
             raise AttributeError("this attribute is computed, and cannot be set")
         setattr(instance, self._current, value)
@@ -184,6 +198,7 @@ class _NotifyingLoader(SourceFileLoader):
     """Loads a module as usual, and then passes it to a callback."""
 
     def __init__(self, name: str, path: str, loaded: Callable[[ModuleType], None]) -> None:
+        """Create a source loader that calls ``loaded`` with the module after executing it."""
         super().__init__(name, path)
         self._loaded = loaded
 

@@ -2,6 +2,8 @@
 
 A zombie is a guest that runs on a host, but that the restored database does not list there. Its ID,
 addresses and console ports must not be reused. ``oned.resources.zone.restores`` now does this.
+
+A ``Draft`` collects the database changes of one transaction.
 """
 
 from __future__ import annotations
@@ -49,6 +51,8 @@ def skip_ids(call: Call, report: Report) -> None:
     """In a restored zone, raise the VM counter to the highest ID in a host's report.
 
     So no new VM gets the ID of an existing domain or directory.
+
+    IDs more than ``IDS_AHEAD_MAX`` above the restored counter are ignored.
     """
     if (restored := holds.last_restored_id(call.reader)) is None:
         return
@@ -94,7 +98,11 @@ _PORTS = rows.loose(
 
 
 def hold_address(draft: Draft, network_id: int, mac: str, ended: Collection[int] = ()) -> None:
-    """Put an address on hold if it is free, or is leased to one of the VMs that have ``ended``."""
+    """Put the network's address with this ``mac`` on hold, so that no VM can lease it.
+
+    A lease of a VM whose ID is in ``ended`` is freed first. Nothing happens if the address is
+    otherwise in use, does not exist, or is in a shared range.
+    """
     with suppress(Failure):  # the network or its range is newer too, or the address is in use
         matches = ranges.matching(draft.call.view(Network, network_id).ranges, {"MAC": mac})
         for candidate, index in matches:

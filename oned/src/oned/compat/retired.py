@@ -1,6 +1,9 @@
 """Names that earlier releases exported, and that have no direct successor.
 
 Only ``moved_names`` refers to them. Invalid input raises the API's ``Failure``.
+
+A ``Draft`` collects the database changes of one transaction. An *order* is a stored request for a
+host to do some work.
 """
 
 from __future__ import annotations
@@ -113,7 +116,11 @@ def choose(values: dict[str, str], key: str, *words: str) -> None:
 
 
 def match(values: Mapping[str, str], key: str, pattern: str, expected: str) -> None:
-    """Raise "``key`` must be ``expected``" if a non-empty ``values[key]`` fails ``pattern``."""
+    """Raise ``Failure`` if ``values[key]`` is set, not empty, and does not fully match the regex
+    ``pattern``.
+
+    The message is "<key> must be <expected>".
+    """
     if values.get(key) and not re.fullmatch(pattern, values[key], re.ASCII):
         raise internal_error(f"{key} must be {expected}")
 
@@ -129,7 +136,11 @@ def check_link(values: Template | Mapping[str, str]) -> None:
 
 
 def check_read_only(new: Iterable[Mapping[str, str]], old: Iterable[Mapping[str, str]]) -> None:
-    """Raise if ``new`` has more IDE disks than ``old`` whose READONLY would have no effect."""
+    """Raise ``Failure`` if a change adds IDE disks that ask for READONLY but would stay writable.
+
+    ``new`` and ``old`` are the DISK attributes after and before the change. Only the numbers of
+    such disks are compared.
+    """
     if sum(map(stays_writable, new)) > sum(map(stays_writable, old)):
         raise internal_error(
             "A read-only DISK needs DEV_PREFIX=vd. For a CD-ROM, write READONLY=YES"
@@ -137,19 +148,21 @@ def check_read_only(new: Iterable[Mapping[str, str]], old: Iterable[Mapping[str,
 
 
 def refuse_later(values: Template | Mapping[str, str], *keys: str, **only: str) -> None:
-    """Raise if ``values`` asks for an unsupported feature.
+    """Raise ``Failure`` if ``values`` asks for an unsupported feature.
 
-    The attributes in ``keys`` must be unset or off. Those in ``only`` may have only the given
-    value.
+    The attributes named in ``keys`` must be unset or off. Each keyword in ``only`` names an
+    attribute and the one value of it that is supported.
     """
     fields = dict.fromkeys(keys, UNSUPPORTED) | {key: Unsupported(it) for key, it in only.items()}
     checks.validate(Schema(fields), values)
 
 
 def hold(reader: Reader, *, held: bool) -> tuple[Statement, ...]:
-    """Return the SQL that sets or clears the hold on the zone's level; none if nothing changes.
+    """Return the SQL statements that freeze the zone's feature level if ``held``, or else unfreeze
+    it.
 
-    A held level does not rise, so an upgrade can be rolled back.
+    Return () if that is already so. The level decides which data formats the servers may write.
+    While it is frozen, an upgrade can be rolled back.
     """
     if held == levels.is_held(reader):
         return ()
@@ -174,7 +187,10 @@ def network_switch(template: Template) -> dict[str, str]:
 
 def extents(network: Network) -> Extents:
     """Return the size of each address range of a network, by the range's ID and bridge."""
-    return {(each.id, bridges.of(network, each)): each.size for each in network.ranges}
+    return {
+        (address_range.id, bridges.of(network, address_range)): address_range.size
+        for address_range in network.ranges
+    }
 
 
 def overlapping(ranges: Iterable[Range], own: Range) -> Iterator[tuple[Range, int]]:
@@ -252,7 +268,10 @@ async def halted_domains() -> dict[str, str]:
 
 
 def skip_attribute(body: str, start: int) -> tuple[str, int]:
-    """Return the name and the end of the stored attribute that begins at ``start``."""
+    """Return the tag and end offset of the XML element at offset ``start`` of ``body``.
+
+    Raise ValueError if no element begins there.
+    """
     if (element := markup.element_at(body, start)) is None:
         raise ValueError("no attribute begins there")
     return element[0], element[1][3]

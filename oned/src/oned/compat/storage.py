@@ -42,8 +42,9 @@ def is_in_ceph(disk: Items) -> bool:
 def bind(disk: MutableMapping[str, str], vm_id: int, system: Datastore) -> None:
     """Set the Ceph attributes of a VM's DISK in place, if the disk belongs in Ceph.
 
-    A volatile disk first loses those of its former backend, and then follows the datastore
-    ``system``.
+    A disk with an image belongs there if it is an RBD disk. A volatile disk (one without an image)
+    does if the system datastore ``system`` uses Ceph. In any case, a volatile disk first loses the
+    attributes of its former backend.
     """
     is_volatile = "IMAGE_ID" not in disk
     if is_volatile:

@@ -28,7 +28,10 @@ _NOT_COMPARED_IN_LDAP = ("password", "attributes", "mapping_filename", "mapping_
 
 
 def digests(config: Config) -> dict[str, str]:
-    """Return a digest of each shared setting's normalized value, by its name in oned.conf."""
+    """Return a digest of each shared setting's normalized value, by its name in oned.conf.
+
+    Settings that have no effect in this server are left out.
+    """
     values = dict(_values(config))
     for resource in guards.RESOURCES:
         guarded = set(config.restricted_attributes.get(resource, ()))
@@ -108,8 +111,10 @@ def _meaning(name: str, kind: kinds.Kind, value: Any) -> object:
 
 
 def _operations(settings: VmOperationSettings) -> Iterator[tuple[str, object]]:
-    """Yield each VM_*_OPERATIONS name with its sorted operations, except those of a stricter
-    list.
+    """Yield ``(name, sorted operations)`` for VM_ADMIN_, VM_MANAGE_ and VM_USE_OPERATIONS.
+
+    An operation that is in several lists appears only in the first of them, which requires the
+    highest right.
     """
     decided: set[str] = set()
     for right in ("admin", "manage", "use"):  # The strictest list wins.

@@ -1,4 +1,9 @@
-"""Ties the fields of settings classes to attributes of oned.conf."""
+"""Ties the fields of settings classes to attributes of oned.conf.
+
+A ``kind`` parses and formats an attribute's value. A *vector attribute* has named items, as in
+``RAFT = [ LIMIT_PURGE = 1000 ]``. ``settings`` is a dataclass whose fields are declared with these
+functions.
+"""
 
 from __future__ import annotations
 
@@ -49,14 +54,18 @@ def single(name: str, kind: kinds.Kind, default: Any, *, repr: bool = True) -> A
 
 
 def lenient(name: str, kind: kinds.Kind, default: Any) -> Any:
-    """Return a field like ``single``, where an invalid value gives a warning and the default."""
+    """Return a dataclass field for the plain attribute ``name``, which tolerates an invalid value.
+
+    Such a value causes a warning instead of an error, and ``default`` is used.
+    """
     return field(default=default, metadata={METADATA: Single(name, kind, lenient=True)})
 
 
 def per_server(declared: Any) -> Any:
-    """Mark a field as a setting in which the servers of a zone may differ, and return it.
+    """Mark the dataclass field ``declared`` as a setting that may differ between servers, and
+    return it.
 
-    All others are compared: see ``comparison``.
+    The servers of a zone compare their other settings: see ``comparison``.
     """
     declared.metadata = MappingProxyType({**declared.metadata, PER_SERVER: True})
     return declared
@@ -68,7 +77,12 @@ def section(name: str, settings: type[Any]) -> Any:
 
 
 def optional(name: str, settings: type[Any], *required: str) -> Any:
-    """Return a field for a vector attribute that is None if absent, and else needs ``required``."""
+    """Return a dataclass field for the vector attribute ``name``, whose items ``settings``
+    declares.
+
+    The field is None if oned.conf lacks the attribute. If the attribute is there, it must have the
+    items named in ``required``.
+    """
     section = Section(name, settings, optional=True, required=required)
     return field(default=None, metadata={METADATA: section})
 

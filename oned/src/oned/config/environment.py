@@ -79,10 +79,14 @@ class Environment:
 
 
 def load_environment(config: Config, environ: Mapping[str, str] | None = None) -> Environment:
-    """Read the variables of the process; an empty variable counts as absent.
+    """Return this server's identity and paths from ``environ``, by default ``os.environ``.
+
+    An empty variable counts as absent. ``config`` provides the scheme and ports of default
+    addresses.
 
     Raises:
-        ConfigError: with variable, the given value and what is allowed.
+        ConfigError: a value is invalid. The message has the variable, its value and what is
+            allowed.
     """
     variables = {k: v for k, v in (os.environ if environ is None else environ).items() if v}
     name = _server_name(variables, "ONED_SERVER_NAME") or _host_name()

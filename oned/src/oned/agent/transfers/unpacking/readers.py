@@ -59,6 +59,11 @@ class Meter:
         checksums: Mapping[str, str],
         bytes_per_second: int = 0,
     ) -> None:
+        """Wrap ``stream`` to count, hash and throttle the bytes that are read from it.
+
+        ``report`` is called with the total after each read. ``checksums`` has the expected hex
+        digests by hashlib algorithm. A ``bytes_per_second`` of 0 is no limit.
+        """
         self._stream = stream
         self._report = report
         self._checksums = checksums
@@ -81,7 +86,10 @@ class Meter:
         return data
 
     def verify(self, size: int | None) -> None:
-        """Read the rest, and raise ``Failed`` unless the length and all checksums are right."""
+        """Read the rest, and raise ``Failed`` unless the length and all checksums are right.
+
+        ``size`` is the expected total in bytes, or None to accept any length.
+        """
         drain(self)
         if size not in (None, self._count):
             raise Failed(f"The image has {size} bytes, but {self._count} arrived. Try again")
