@@ -128,6 +128,9 @@ class Uploads:
 def _part(request: web.BaseRequest, row: OpenOrder) -> Part:
     """Return the file and the byte range that a request uploads. A GET has an empty range.
 
+    ``row`` is the stored record of the pending upload, with the file's staging path and total
+    length.
+
     Raises:
         Refusal: the offset is invalid, the length is missing, or the range exceeds the image's
             size.

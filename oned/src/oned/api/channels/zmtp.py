@@ -4,6 +4,9 @@ A subscriber never sends anything by itself, so it cannot tell that its server, 
 route has gone: it would wait forever. A PING with a TTL makes it reconnect after that much silence.
 But the next message cancels that timer, so every burst of messages must end with a PING. libzmq can
 only send them at an interval, which is why this module exists.
+
+All subscribers share a memory *budget* for subscriptions and queued messages. Exceeding it evicts
+(disconnects) a subscriber of the address that uses the most.
 """
 
 from __future__ import annotations
@@ -81,6 +84,11 @@ class Subscriber:
         subscribed: Callable[[Subscriber, str, bool], None],
         budget: Budget,
     ) -> None:
+        """Wrap a new connection, for which at most ``high_water_mark`` messages are queued.
+
+        ``subscribed`` is called with this subscriber, a topic prefix, and whether the prefix was
+        added or removed. The caller must add the subscriber to ``budget``.
+        """
         self._reader = reader
         self._writer = writer
         self._high_water_mark = high_water_mark
@@ -117,7 +125,10 @@ class Subscriber:
         self._budget.leave(self)
 
     async def serve(self) -> None:
-        """Run until the connection ends, and then remove its subscriptions."""
+        """Do the handshake, then receive subscriptions and send messages until the connection ends.
+
+        Always calls ``close`` at the end. Network and protocol errors are not raised.
+        """
         try:
             async with asyncio.timeout(HANDSHAKE_SECONDS):
                 knows_ping = await self._greet()

@@ -3,6 +3,8 @@
 An address is *suspect* while ``NAMES_FREE`` different names have failed from it within
 ``MEMORY_SECONDS``. Its new passwords then wait before they are checked. Right ones wait too, or a
 quick answer would give them away, but they are not refused: many people may share the address.
+
+An address is passed as ``network``: an IPv4 address, or the /64 of an IPv6 address.
 """
 
 from __future__ import annotations
@@ -55,7 +57,10 @@ class Suspects:
         return failures is not None and failures.is_suspect(now)
 
     def wrong(self, network: str, name: bytes, now: float) -> int:
-        """Record a failed login. Return the count since the address became suspect, or else 0."""
+        """Record a failed login from ``network`` for ``name``, a hash of the user name.
+
+        Returns the number of failures since the address became suspect, or 0 if it is not suspect.
+        """
         failures = self._addresses.setdefault(network, _Address())
         self._addresses.move_to_end(network)
         if len(self._addresses) > ADDRESSES_MAX:
@@ -87,6 +92,7 @@ class WaitingRoom:
     """
 
     def __init__(self, seats: int) -> None:
+        """Let ``seats`` logins (at least 2) wait at a time, and half as many from one address."""
         self._seats = max(seats, 2)
         self._taken: Counter[str] = Counter()
 

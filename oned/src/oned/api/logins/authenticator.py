@@ -10,6 +10,10 @@ server_cipher   ``service:user[:egid]:token`` acts with all rights of that user,
 public          never: it has no password
 
 Secrets are compared in constant time, and never stored: the caches use a keyed hash.
+
+A *caller* is an authenticated user with the groups in effect. The *throttle* pauses logins after
+repeated wrong passwords. ``version`` changes whenever a table that affects logins does, and cached
+sessions are then validated again.
 """
 
 from __future__ import annotations
@@ -162,15 +166,15 @@ class Authenticator:
         A valid password or token is cached, and a wrong password counts towards the throttle.
 
         Args:
-            session: parameter 0 of a call.
-            reader: the tables.
-            version: that of ``denials.LOGIN_TABLES``, which validates the cache.
+            session: the credentials, which are a call's first parameter.
+            reader: reads this server's database.
+            version: the current version of the tables in ``denials.LOGIN_TABLES``.
             address: the client's address.
 
         Raises:
-            TooManyGuesses: the session was not checked.
+            TooManyGuesses: the login is throttled, so the session was not checked.
             NeedsToken: the secret is right, but the user needs a second factor.
-            NoUsers: the session cannot be checked; this does not count as a guess.
+            NoUsers: this server has no copy of the users yet. This does not count as a guess.
         """
         if len(session) > _SESSION_LENGTH_MAX:
             return None
@@ -264,14 +268,14 @@ class Authenticator:
 
     @property
     def has_guesses(self) -> bool:
-        """Whether any wrong passwords are being counted."""
+        """Whether the throttle has any failed login on record."""
         return bool(self._guesses)
 
     def known(self, session: str, *, reader: Reader, version: int, address: str) -> Caller | None:
-        """Return the cached caller of a valid session last accepted from ``address``, or None.
+        """Return a session's caller from the cache, or None if there is no valid entry.
 
-        A miss does not count as a wrong password, so this must not reveal a session to other
-        addresses.
+        The entry counts only if the session was last accepted from ``address``. A miss is not
+        throttled, so other addresses could otherwise use this lookup to test passwords.
         """
         now = self._clock()
         cached = self._sessions.get(self._hash(session[: _SESSION_LENGTH_MAX + 1]))
@@ -306,9 +310,9 @@ class Authenticator:
         return None if self._guesses.pause(*self._throttle_keys(session, address), now) else name
 
     def note_verdict(self, session: str, user: User | None) -> None:
-        """Cache that LDAP accepted a session as ``user``.
+        """Replace a session's cache entries with the result of an LDAP check.
 
-        With None, only drop its cache entries.
+        ``user`` is the account that LDAP accepted. None means a rejection, which is not cached.
         """
         key = self._hash(session)
         self._sessions.pop(key, None)
@@ -369,7 +373,8 @@ class Authenticator:
     def _is_guess(self, session: str, reader: Reader) -> bool:
         """Return True if the session could be a password guess, so that the throttle applies.
 
-        Tickets, service keys and a user's login tokens, even expired ones, are not guesses.
+        That is so if it names an unknown user, or one with the core or LDAP driver. Empty sessions,
+        tickets and a user's login tokens, even expired ones, are not guesses.
         """
         if not session or (":" not in session and session.startswith(PREFIX)):
             return False
@@ -513,7 +518,11 @@ class Authenticator:
         return Accepted(target, egid, now + seconds, service=service.name)
 
     def _caller_of(self, accepted: Accepted, reader: Reader, address: str, via: str) -> Caller:
-        """Build the ``Caller`` of an accepted login, restricted to its effective group, if any."""
+        """Build the ``Caller`` of an accepted login.
+
+        If the login names an effective group, the caller has only that group. ``via`` is the
+        interface used: "api" or "console".
+        """
         user = accepted.user
         restricted = accepted.egid != users.NO_EGID
         gname = user.gname

@@ -1,6 +1,9 @@
 """Authenticates and answers the OneGate requests of guests, the systems inside VMs.
 
 Any server serves reads, and updates go to the leader. A guest acts as its VM's owner.
+
+``work`` holds the client's address, and the account that is charged for the request's CPU time. A
+``Refusal`` is an HTTP error.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""OneGate's port. It has its own connection limits, so that guests cannot crowd out the API."""
+"""Listens on the port of OneGate, the HTTP API for *guests*, the systems inside VMs.
+
+The port has its own connection limits, so that guests cannot crowd out the main API.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,10 @@ class OneGate:
         self._listener: Listener | None = None
 
     async def start(self) -> None:
-        """Listen, if configured. A port in use is not fatal: OpenNebula's OneGate may have it."""
+        """If OneGate is configured, open its port, and accept updates that followers forward.
+
+        A failure to open the port is only logged, because OpenNebula's own OneGate may be using it.
+        """
         config = self._services.config
         if not (config.onegate.endpoint and config.onegate.port):
             return
@@ -79,7 +85,11 @@ class OneGate:
         return web.Response(status=reply.status, text=reply.text, content_type="application/json")
 
     async def _answer(self, request: Request, address: str, *, may_forward: bool) -> Reply:
-        """Run ``Routes.answer`` under the fair CPU scheduler, at first charged to ``address``."""
+        """Answer a guest's request under the fair CPU scheduler, and return the reply.
+
+        The CPU time is charged to ``address`` until the guest is authenticated. A follower passes
+        an update to the leader only if ``may_forward``.
+        """
         turns = self._services.turns
         work = Work(turns.account(address), address=address)
         return await turns.run(work, self._routes.answer(request, work, may_forward=may_forward))

@@ -1,4 +1,8 @@
-"""OneGate's JSON documents: excerpts of what the API shows to the owner of the guest's VM."""
+"""Builds the JSON documents of OneGate, the API for *guests*, the systems inside VMs.
+
+Each document is an excerpt of what the main API shows to the owner of the guest's VM. A
+*reservation* is a network made of addresses that were taken from a parent network.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,7 @@ class Views:
     """The documents that the guest of ``source`` may read."""
 
     def __init__(self, services: Services, registry: Registry, call: Call, source: Vm) -> None:
+        """Prepare the views for the guest of the VM ``source``. ``call`` has its owner's rights."""
         self._services = services
         self._registry = registry
         self._call = call
@@ -68,11 +73,15 @@ class Views:
         return _only(router, ("NAME", "ID", "VMS", "TEMPLATE"))
 
     async def network(self, oid: int, *, extended: bool) -> Json:
-        """Return a network's document. With ``extended``, leases include details of their VMs.
+        """Return a network's document.
+
+        With ``extended``, each lease includes details of its VM, if the guest's owner may see that
+        VM.
 
         Raises:
-            Refusal: the network is not one of the guest's router, nor a parent, child or sibling of
-                one by reservation.
+            Refusal: the guest is not part of a virtual router, or the network is unrelated to that
+                router. A router may read its own networks, their parents, and the reservations of
+                either.
         """
         router_networks = {int(nic["NETWORK_ID"]) for nic in self.router()["TEMPLATE"]["NIC"]}
         if not any(
@@ -137,7 +146,8 @@ class Views:
 def _lease_details(vm: Json, mac: str) -> Json:
     """Return the extra fields of the VM's lease with this MAC, for NAT and load balancing.
 
-    They name the NIC and an alias's parent, and include a backend VM's ``ONEGATE_*`` attributes.
+    The fields are the NIC's name and, for a NIC alias, its parent and EXTERNAL flag. A VM whose
+    context has ``BACKEND=YES`` also adds that flag and its ``ONEGATE_*`` attributes.
     """
     spec = vm["TEMPLATE"]
     nics = {
