@@ -1,4 +1,9 @@
-"""Starts the leader's loops in each term, passes them row changes, and stops them."""
+"""Starts the leader's loops in each term, passes them row changes, and stops them.
+
+The *loops* are background tasks, such as the scheduler and the host monitor. A *term* is one
+server's period as the Raft leader. An *order* is a stored action for a host, and is *open* until
+its result is committed. The zone's *level* is the version of its stored data.
+"""
 
 from __future__ import annotations
 
@@ -114,6 +119,10 @@ class _Leadership:
         host_probe: HostProbe | None,
         due_records: agenda.Agenda,
     ) -> None:
+        """Create the loops of one term and load the hosts' fencing state.
+
+        ``load`` starts the loops.
+        """
         self._database = changes.services.database
         self._tasks = tasks
         self._offers = Offers()
@@ -156,7 +165,12 @@ class _Leadership:
             self._follow_fence(fence.body, exists=True)
 
     async def load(self) -> None:
-        """Load the tables, orders first, and start the loops. Yields after each row, for Raft."""
+        """Pass the stored orders, hosts, datastores and waiting VMs to the loops, and start the
+        loops.
+
+        It yields to the event loop after each order, host and datastore, so that Raft is not
+        delayed.
+        """
         for table, column in ((orders.TABLE, "name"), (_HOSTS, "oid"), (_DATASTORES, "oid")):
             body_of = rows.select(table, "body", by=column)
             for (key,) in self._database.reader.rows(f"SELECT {column} FROM {table}"):  # noqa: S608
@@ -302,6 +316,12 @@ class Controller:
         checks_hosts: bool = False,
         host_probe: HostProbe | None = None,
     ) -> None:
+        """Set up the controller, and register it in ``changes`` as the handler of queries to hosts.
+
+        ``execute`` runs the commands of hooks. ``shell`` and ``probe`` inspect hosts and other
+        servers before a zone is activated. Without ``checks_hosts``, a host's setup is checked only
+        on request.
+        """
         self._checks_hosts = checks_hosts
         self._host_probe = host_probe
         if host_probe:

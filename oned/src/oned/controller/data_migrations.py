@@ -1,6 +1,7 @@
-"""Runs data migrations, which convert stored rows to a new zone level, on the leader.
+"""Runs data migrations on the leader.
 
-See ``oned.model.calls.data_migrations``.
+A data migration converts stored rows, in batches, after an upgrade has raised the zone's level (the
+version of its stored data). See ``oned.model.calls.data_migrations``.
 """
 
 from __future__ import annotations

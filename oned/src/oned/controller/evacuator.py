@@ -47,9 +47,11 @@ class Evacuator:
         return stranded
 
     async def _move(self, oid: int) -> None:
-        """Take a VM's next recovery step, and move it to a new host if its HA_POLICY asks for that.
+        """Recover the VM ``oid`` from its fenced host.
 
-        Raises ``Failure`` if it should move but cannot.
+        First advances any operation that the host's failure has interrupted. Then, if the VM's
+        HA_POLICY asks for a move, chooses a new host and starts the move. Raises ``Failure`` if the
+        VM should move but cannot.
         """
         await self._changes.decide(evacuation.settle, oid)
         if self._changes.read(evacuation.is_due, oid):

@@ -2,6 +2,9 @@
 
 *Peers* are other hosts of its cluster, which test migration, shared storage and its fence device.
 *Subjects* are the things that one query asks a host to test. *Findings* are the problems found.
+
+The results are collected in three lists: ``findings``, ``on_request`` (findings of tests that only
+a user's request runs), and ``skipped`` (tests that could not be run).
 """
 
 from __future__ import annotations

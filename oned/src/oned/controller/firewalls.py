@@ -95,9 +95,10 @@ class Firewalls:
         self._compiled: WeakValueDictionary[Key, Group | Addresses] = WeakValueDictionary()
 
     async def load(self) -> None:
-        """Start the reconciliation task of each host that has none yet, yielding after each.
+        """Start the task that keeps a host's rule set current, for each host that still lacks one.
 
-        ``precede_order`` does not have to wait for this.
+        It yields to the event loop after each host. ``precede_order`` works before this has
+        finished.
         """
         for host_id in sorted(self._unstarted):
             if host_id in self._unstarted:
@@ -123,10 +124,13 @@ class Firewalls:
                 self._outdate(host_id)
 
     async def precede_order(self, host_id: int, connection: Connection, *, again: bool) -> None:
-        """Send a host its current rule set, if it has one, before an order is sent to it.
+        """Send a host its current rule set, if it has one.
 
-        A rule set that this connection has already carried is resent only with ``again``. A host
-        that cannot load its rules starts no filtered guest.
+        Called before an order, such as a boot, is sent.
+
+        If ``connection`` has already carried this rule set, it is resent only with ``again``. An
+        error in loading the rules is not raised: the host itself then refuses to start guests with
+        filtered NICs.
         """
         if firewall := self._hosts.get(host_id):
             if again:
@@ -210,7 +214,11 @@ class Firewalls:
                 firewall.sent_over = None
 
     async def _round(self, host_id: int, firewall: _Firewall) -> bool:
-        """Send the rule set, and record the answer. Return whether the host has filtered NICs."""
+        """Send a host its rule set, and store the confirmation or the host's error.
+
+        Returns True if further rounds are needed: the host has filtered NICs, or keeps some VMs'
+        filters after a restore.
+        """
         decide = self._changes.decide
         host = self._changes.read(lambda call: outlines.load(call.reader, host_id))
         if host is None or host.target is None:
@@ -236,8 +244,9 @@ class Firewalls:
         return bool(ruleset["ports"] or firewall.left_out)
 
     async def _confirm_ports(self, loaded: list[Ports]) -> None:
-        """Store that the host has loaded these ports, and update VMs whose NICs closed or
-        reopened.
+        """Store that a host has loaded the rules of the ports in ``loaded``.
+
+        If those rules newly block or unblock a NIC completely, its VM is updated to show that.
         """
         for row in self._changes.read(closed_nics.changing, loaded):
             await self._changes.decide(closed_nics.confirm, row)

@@ -73,9 +73,10 @@ class GroupLocks:
         self._waiters.pop(order_id, None)
 
     def explain(self, result: Result) -> Result:
-        """Return an order's result.
+        """Return an order's ``result`` in a form for users.
 
-        If its message is a lock request, name the lock's holder instead.
+        If its message is a raw lock request, return a copy whose message says which lock the order
+        waited for, and who holds it.
         """
         request = Request.parse(result.get("message", ""))
         return {**result, "message": self._describe(request.group)} if request else result
@@ -85,7 +86,7 @@ class GroupLocks:
         return WAITING + group + self._reasons.get(group, "")
 
     def _start(self, group: str) -> None:
-        """Start the task that grants a group's lock, unless it is running."""
+        """Start the task that grants a group's lock, unless that task is already running."""
         if group not in self._reasons:
             self._reasons[group] = ""
             self._tasks.start(("volume group", group), partial(self._serve, group))

@@ -71,8 +71,9 @@ class HookRunner:
             self._tasks.start(("hook", hook), partial(self._drain, hook))
 
     async def _drain(self, oid: int) -> None:
-        """Run the jobs of the hook ``oid`` until none is left, or discard them if it was
-        deleted.
+        """Run the queued jobs of the hook ``oid`` until none is left.
+
+        If the hook was deleted, its jobs are discarded instead.
         """
         await asyncio.sleep(HEAD_START_SECONDS)
         while jobs := QUEUE.find(self._database.reader, limit=1, hook=oid):

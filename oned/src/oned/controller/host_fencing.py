@@ -93,9 +93,9 @@ class HostFencer:
         """The hosts about which other servers are being asked, with the last logged objection."""
 
     def follow_host(self, oid: int, host: Host | None) -> None:
-        """Update the cached name, cluster and driver of a changed host; None if it was deleted.
+        """Update the cached name, cluster and driver of a changed host.
 
-        A deleted or offline host no longer counts as silent.
+        ``host`` is None if it was deleted. A deleted or offline host no longer counts as silent.
         """
         name = host.name if host and host.target and host.target.driver == SSH else None
         if name != self._names.get(oid):
@@ -166,8 +166,10 @@ class HostFencer:
                 await asyncio.sleep(PAUSE_SECONDS[0])
 
     def summary(self) -> Summary:
-        """Return the fencing phases, and the counts of silent hosts, suspended clusters and
-        stuck VMs.
+        """Return the figures for metrics.
+
+        They are the phase of each host in fencing, and three counts: the other silent hosts, the
+        clusters in which fencing is suspended, and the VMs that cannot be restarted elsewhere.
         """
         return Summary(
             tuple(self._phases.values()),
@@ -213,12 +215,11 @@ class HostFencer:
         self._stop_asking(oid)
 
     def _objection(self, oid: int) -> Objection | None:
-        """Ask the other servers about a host that is to be fenced, and return the current
-        objection.
+        """Return the current objection to fencing the host ``oid``, or None if there is none.
 
-        Returns None if fencing may proceed, or if there is no need to ask; then the question is
-        withdrawn. Their logins count only if they are later than the start of the silence, and than
-        the last failure of a fence agent.
+        While the host is due to be fenced, this keeps the other servers trying to log in to it.
+        Otherwise it cancels that request and returns None. Only logins after the start of the
+        silence, and after the last failure of a fence agent, are considered.
         """
         if self._probe is None or oid not in self._names:
             return None
@@ -247,7 +248,9 @@ class HostFencer:
         )
 
     def _stop_asking(self, oid: int) -> None:
-        """Withdraw the question to the other servers about a host, if there is one."""
+        """Cancel the request that the other servers try to log in to the host ``oid``, if there
+        is one.
+        """
         if self._asking.pop(oid, None) is not None and self._probe:
             self._probe.withdraw(self._names[oid])
 
