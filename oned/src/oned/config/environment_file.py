@@ -43,9 +43,10 @@ def _unquoted(part: re.Match[str]) -> str:
 
 
 def merged(variables: Mapping[str, str], environ: Mapping[str, str]) -> dict[str, str]:
-    """Return the file's variables, overridden by those of the process.
+    """Return the file's ``variables``, overridden by the process's ``environ``.
 
-    A process with its own login for S3 gets no AWS_* variable, which may name another store.
+    If ``environ`` has S3 credentials, the file's AWS_* variables are all left out, because they may
+    be for another store.
     """
     if any(map(environ.get, _S3_LOGINS)):
         variables = {name: text for name, text in variables.items() if not name.startswith("AWS_")}

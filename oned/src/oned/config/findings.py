@@ -33,13 +33,14 @@ class Findings:
         self.notes.append((line, text))
 
     def error(self, line: int, label: str, given: str, allowed: str) -> ConfigError:
-        """Return the error for the setting ``label``, which is ``given`` but must be
-        ``allowed``.
-        """
+        """Return a ``ConfigError`` that reads ``path:line: label = "given": must be allowed``."""
         return ConfigError(f'{self.path}:{line}: {label} = "{given}": must be {allowed}')
 
     def messages(self, found: list[tuple[int, str]]) -> tuple[str, ...]:
-        """Format slips or notes, in the order of the file."""
+        """Format the ``(line, text)`` pairs in ``found`` as ``path:line: text``, sorted by line.
+
+        A line number of 0 is omitted.
+        """
         return tuple(
             f"{self.path}:{line}: {text}" if line else f"{self.path}: {text}"
             for line, text in sorted(found)

@@ -46,16 +46,20 @@ _DEFAULT_STAYS = "the default list stays in force"
 
 
 def is_guard(label: str) -> bool:
-    """Whether the zone or its data may be less protected if this setting does not apply."""
+    """Return True if ignoring the setting ``label``, such as ``API_TLS``, could weaken security
+    or risk data.
+    """
     return _SETTINGS.fullmatch(label) is not None
 
 
 def read_lists(
     attributes: Template, suffix: str, defaults: Mapping[str, tuple[str, ...]], findings: Findings
 ) -> dict[str, tuple[str, ...]]:
-    """Return the restricted or encrypted attributes, depending on ``suffix``, by resource.
+    """Return the restricted or the encrypted attribute names of each resource, such as "VM".
 
-    An empty value empties a list. Mistakes are added to ``findings``.
+    They are read from the settings ``<resource><suffix>``, such as VM_RESTRICTED_ATTR, in
+    oned.conf's ``attributes``. A resource without that setting keeps its ``defaults``, and a
+    setting with only an empty value gives an empty list. Mistakes are added to ``findings``.
     """
     if not any(resource + suffix in attributes for resource in RESOURCES):
         return dict(defaults)
@@ -112,7 +116,11 @@ def _read_paths(attributes: Template, name: str, findings: Findings) -> dict[str
 
 
 def _problem(path: str, suffix: str, missing: list[str]) -> str | None:
-    """Return why an entry is malformed or seems a misspelling of a ``missing`` default, or None."""
+    """Return what is wrong with the list entry ``path``, such as ``NIC/MAC``, or None.
+
+    It may be malformed for the kind of list that ``suffix`` names. Or it may look like a
+    misspelling of one of ``missing``, the default entries that the list lacks.
+    """
     form, meaning = _PATHS[suffix]
     if not re.fullmatch(form, path):
         return f"must be {meaning}"

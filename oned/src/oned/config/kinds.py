@@ -201,6 +201,7 @@ class OptionalPath:
     """An absolute path, or nothing."""
 
     def parse(self, text: str) -> Path | None:
+        """Parse an absolute path, or return None for an empty text."""
         return Directory().parse(text) if text else None
 
     def format(self, value: Path | None) -> str:
@@ -279,6 +280,7 @@ class Networks:
     MOST: ClassVar[int] = 64
 
     def parse(self, text: str) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...]:
+        """Parse up to ``MOST`` IP addresses or CIDR prefixes, separated by commas or spaces."""
         words = text.replace(",", " ").split()
         try:
             if len(words) <= self.MOST:

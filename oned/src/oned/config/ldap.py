@@ -78,7 +78,9 @@ class Server(_Strict, frozen=True):
 
     @property
     def tls(self) -> Encryption | None:
-        """The encryption settings in their long form, or None without TLS."""
+        """The ``encryption`` option as an ``Encryption``, even if it names only a method; None
+        without TLS.
+        """
         return Encryption(self.encryption) if isinstance(self.encryption, str) else self.encryption
 
 
@@ -89,10 +91,12 @@ class Directories(Struct, frozen=True):
     by_pattern: dict[re.Pattern[str], list[Server]]
 
     def select(self, name: str) -> tuple[str, list[list[Server]]]:
-        """Return the user name to search for, and the directories to search, for a login name.
+        """Return the user name to search for, and the directories to search, for the login
+        ``name``.
 
-        The first pattern that matches chooses the directory, and its first group, if any, is the
-        user name. Otherwise return ``name`` and ``order``.
+        The first regex of ``:match_user_regex`` that matches ``name`` chooses the directory, and
+        its first group, if any, is the user name. Without a match, return ``name`` and the
+        directories of ``:order``.
         """
         for pattern, servers in self.by_pattern.items():
             if match := pattern.search(name):
@@ -122,7 +126,11 @@ def _directories(document: dict[str, Any]) -> Directories:
     """Build the directories from the parsed file, which needs ``order`` or ``match_user_regex``."""
 
     def servers(names: Any) -> list[Server]:
-        """Return the definitions of the servers in a name, or in nested lists or maps of names."""
+        """Return the settings of the LDAP servers that ``names`` refers to, as a flat list.
+
+        ``names`` is one server's name, or nested lists or dicts of names. Raise ValueError if the
+        file does not define one of them.
+        """
         if isinstance(names, (dict, list)):
             members = names.values() if isinstance(names, dict) else names
             return [server for member in members for server in servers(member)]

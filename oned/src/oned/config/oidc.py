@@ -24,8 +24,10 @@ def is_protected(url: str) -> bool:
 
 class _Issuer(kinds.Text):
     def parse(self, text: str) -> str:
-        """Return ``text`` if empty, or an HTTPS or loopback URL without a query; else
-        ValueError.
+        """Validate and return the URL of an OIDC issuer, which may be empty.
+
+        Raise ValueError if it has a query, a fragment or credentials, or uses neither HTTPS nor a
+        loopback host.
         """
         if text and ("?" in text or not is_protected(text)):
             raise ValueError("an https:// URL without a query; http:// only for loopback")

@@ -29,7 +29,10 @@ _BOOLEANS = frozenset(
 
 
 def fit_to_schema(settings: Template) -> Template:
-    """Return a copy with integers and booleans as the schema spells them, without invalid ones."""
+    """Return a copy of ``settings`` in which the schema's integers and booleans are normalized.
+
+    Those whose value cannot be parsed are left out.
+    """
     fitted = []
     for name, value, _ in settings:
         if isinstance(value, str):

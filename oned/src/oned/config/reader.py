@@ -2,6 +2,9 @@
 
 A *section* is a vector attribute, and a ``label`` names a setting, as in ``RAFT/LIMIT_PURGE``. For
 a *lenient* setting, an invalid value only causes a warning. ``Findings`` collects the warnings.
+
+A setting's ``item`` is the dataclass field that declares it. An attribute is *known* once the
+reader has met its declaration.
 """
 
 from __future__ import annotations
@@ -84,10 +87,13 @@ def load_config(path: Path, environ: Mapping[str, str] | None = None) -> Config:
 def parse_config(
     text: str, *, path: Path = Path("oned.conf"), environ: Mapping[str, str] | None = None
 ) -> Config:
-    """Parse and validate the text of an oned.conf; ``path`` is only named in messages.
+    """Parse and validate the text of an oned.conf.
+
+    ``path`` is not read: it is named in messages, and stored in the result. If ``environ`` has
+    ONE_LOCATION, the default of PEER/DIRECTORY is below that directory.
 
     Raises:
-        ConfigError: as ``load_config``.
+        ConfigError: the syntax or a value is invalid, or settings conflict.
     """
     if text.lstrip().startswith("<"):
         raise ConfigError(f"{path}:1: XML is not read here; write NAME = VALUE lines")
@@ -202,8 +208,9 @@ class _Reader:
     def _value(self, item: Field[Any], label: str, text: str, line: int) -> Any:
         """Parse and return a setting's value, and record any warnings.
 
-        For invalid text, return the fallback of its type if there is one. Otherwise return the
-        default of a lenient setting, or raise ``ConfigError``.
+        Some types tolerate certain invalid texts, and supply a value that is returned with a
+        warning. Other invalid text gives the default of a lenient setting, and otherwise raises
+        ``ConfigError``.
         """
         kind = item.metadata[METADATA].kind
         meant = self._as_meant(item, label, text, line)
@@ -227,10 +234,11 @@ class _Reader:
         self.findings.slip(line, warning, is_hazard=guards.is_guard(label))
 
     def _as_meant(self, item: Field[Any], label: str, text: str, line: int) -> str:
-        """Return ``text`` without stray quotes and spaces, and warn about likely mistakes.
+        """Return a setting's ``text`` without stray quotes and spaces, and warn about likely
+        mistakes.
 
-        They are kept where a working setup may depend on them: in secrets, and in double-quoted
-        paths and free text.
+        Secrets, and double-quoted paths and free text, are returned unchanged, because a working
+        setup may depend on those characters.
         """
         kind = item.metadata[METADATA].kind
         stripped = bare(text)
@@ -272,7 +280,11 @@ class _Reader:
             report(occurrences[1].line, f"{name} is given on lines {lines}; the first counts")
 
     def _report_unknown(self, line: int, label: str, meant: str | None) -> None:
-        """Warn about an unused setting. Suggest ``meant``, unless it is one of OpenNebula's."""
+        """Record a warning that this server does not use the setting ``label``.
+
+        The warning asks "did you mean ``meant``?", unless ``meant`` is None or ``label`` is a valid
+        setting of OpenNebula.
+        """
         text = f"{label} is not used by this server; it is kept"
         if meant is None or label in names.UNUSED:
             self.findings.note(line, text)
@@ -282,7 +294,10 @@ class _Reader:
             self.findings.slip(line, f"{text}; did you mean {meant}?", is_hazard=is_hazard)
 
     def report_unknown_names(self) -> None:
-        """Report the attributes that ``read`` did not ask for."""
+        """Record a warning for each top-level attribute that no settings class declares.
+
+        Call this after ``read``, which collects the declared names.
+        """
         for name in self.attributes.names():
             if name not in self.known:
                 self._report_unknown(self.attributes.line(name), name, self._meant_by(name))
