@@ -35,12 +35,14 @@ def open_cipher_token(stored: str, token: str, prefix: str) -> int | None:
 
 
 def seconds_left(expires: int, now: float, offsets: ClockOffsets) -> float:
-    """Return the seconds until a token expires; zero or less if it has expired.
+    """Return the seconds until a token's ``expires`` time; zero or less if it has expired.
 
-    ``now`` is the zone's ``Sources.expiry_time``. A service dates its tokens by its own clock,
-    which may have jumped with those of the servers. After such a jump, the token is judged by the
-    zone's time or the clocks', whichever is nearer to ``expires``. Clocks that were set back count
-    only for lives of up to ``SET_BACK_LIFE_SECONDS``.
+    Normally this is ``expires - now``, where ``now`` is the zone's time (``Sources.expiry_time``).
+
+    If ``offsets`` shows that the system clocks have jumped away from the zone's time, the service
+    may have dated its token by the jumped clock. Then whichever of the two times is nearer to
+    ``expires`` is used. A clock that jumped backwards is used only if the result is at most
+    ``SET_BACK_LIFE_SECONDS``.
     """
     by_zone = expires - now
     by_clocks = by_zone + offsets.expiry - offsets.shown

@@ -6,6 +6,9 @@ Attempts during the pause are rejected unchecked, so sending faster gains nothin
 A user cannot be locked out from another address. A password that already succeeded from the same
 address is always accepted; otherwise one attacker could lock out everyone behind a NAT. The price
 is that guesses of that password from that address are not slowed down.
+
+In this module ``who`` is a hash of user name and address, and ``session`` is a hash of user name,
+password and address.
 """
 
 from __future__ import annotations

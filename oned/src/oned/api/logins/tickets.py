@@ -7,6 +7,9 @@ so changing them back does not revive it. Unlike ``user:secret``, a ticket has n
 
 The signature also says whether a one-time code was given as a second factor. Without one, a ticket
 is valid only while its user neither has nor needs a second factor.
+
+A ticket's *holder* is its user, with the login token used and the *proof*: which factors the login
+has passed.
 """
 
 from __future__ import annotations
@@ -87,7 +90,9 @@ class Tickets:
         self._ended: OrderedDict[str, None] = OrderedDict()
 
     def issue(self, holder: Holder, seconds: int) -> Ticket:
-        """Create a ticket for a user who has just been authenticated.
+        """Return a new signed ticket for a user who has just been authenticated.
+
+        It expires after ``seconds``, or with the holder's login token if that is earlier.
 
         Raises:
             Failure: this server has no key.

@@ -1,4 +1,8 @@
-"""Step 5: turns an error into its response, and counts every call with its outcome."""
+"""Step 5 of an XML-RPC call: turns an error into its response, and records the call's outcome.
+
+A ``Fault`` is an XML-RPC protocol error, and a ``Failure`` is an error in OpenNebula's result
+array.
+"""
 
 from __future__ import annotations
 
@@ -67,16 +71,18 @@ class Answering:
         started: float | None,
         caller: Caller | None = None,
     ) -> bytes:
-        """Return the response to an error, and report it to the metrics and the audit trail.
+        """Return the encoded response to an error, and count the call in the metrics.
 
-        The error is raised again if it is a cancellation outside shutdown, or if it is not a
-        ``Fault`` and there is no parsed ``Request``.
+        An authenticated call is also passed to the audit trail, which decides whether to record it.
+        Two kinds of error are raised again instead: a cancellation outside shutdown, and any error
+        other than a ``Fault`` if ``request`` is not a ``Request``.
 
         Args:
-            request: None if it could not be parsed.
+            request: the call, or None if it could not be parsed.
             error: the exception that is being handled.
-            started: None if the call was refused before its body was read, which counts as 0 s.
-            caller: None unless the call was authenticated.
+            started: the call's start time. None, for a call refused before its body was read,
+                counts as 0 s.
+            caller: the user, or None if the call was not authenticated.
         """
         if isinstance(error, Fault):
             response = failed(write_fault(error), FailureKind.REFUSED)

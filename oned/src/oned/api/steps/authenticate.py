@@ -1,7 +1,10 @@
-"""Step 2: turns a call's session string into a caller, who is charged for the call's CPU time.
+"""Step 2 of an XML-RPC call: authenticates its *session*, the string with the credentials.
 
-A session is checked against this server's own tables. So a server that does not lead first catches
-up with the leader as far as the call needs, and tells the next step how current its ``Tables`` are.
+The result is the *caller*, the user who is then charged for the call's CPU time.
+
+A session is checked against this server's own database. So a server that does not lead may first
+have to *catch up*: wait until it has applied the leader's committed writes. The resulting
+*freshness*, a ``Tables`` value, tells the next step whether the database is known to be current.
 """
 
 from __future__ import annotations
@@ -44,9 +47,16 @@ class Authentication:
         self._database = services.database
 
     async def authenticate(self, request: Request) -> tuple[Caller, Tables]:
-        """Catch up if needed, and check the session. Return the caller and the tables' freshness.
+        """Catch up if needed, and check the session.
 
-        May wait for the login throttle and for LDAP. Raises like ``check_session``.
+        Return the caller and the database's freshness.
+
+        May wait for the login throttle and for LDAP. An LDAP login may create or update the user's
+        account.
+
+        Raises:
+            Fault: the call has no session.
+            Failure: the session is invalid or throttled, or this server cannot check it.
         """
         services = self._services
         database = self._database
@@ -71,10 +81,13 @@ class Authentication:
             raise transient(failures.NO_DATABASE) from error
 
     async def authenticate_early(self, request: Request) -> None:
-        """Check a long call's session before the rest of its body is read.
+        """Check a large request's session before the rest of its body is read.
 
-        Sets the payer in ``request.envelope.work``, whose memory budget the body then uses. Raises
-        like ``check_session``.
+        Sets ``request.envelope.work.payer`` to the user, whose memory budget the body then uses.
+
+        Raises:
+            Fault: the call has no session.
+            Failure: the session is invalid or throttled, or this server cannot check it.
         """
         tables = Tables.UNASKED
         try:
@@ -162,9 +175,9 @@ class Authentication:
         return caller
 
     async def _catch_up_for_new_session(self, request: Request) -> Tables:
-        """On a follower, catch up if the session is not cached. Return the tables' freshness.
+        """On a follower, catch up if the session is not cached. Return the database's freshness.
 
-        The user or the password of a new session may be new too.
+        An uncached session may use an account or password that has not been replicated here yet.
         """
         if request.envelope.work.is_authenticated:
             return Tables.UNASKED

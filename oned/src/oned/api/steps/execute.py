@@ -1,4 +1,8 @@
-"""Step 4: runs a method on this server. ``oned.transactions`` repeats its handler as needed."""
+"""Step 4 of an XML-RPC call: runs its method on this server.
+
+A method's *handler* is the function that implements it, which ``oned.transactions`` may run more
+than once. A call's *event* describes it to hooks and ZeroMQ subscribers.
+"""
 
 from __future__ import annotations
 
@@ -40,11 +44,15 @@ class Execution:
         self._long_answers = LongAnswers()
 
     def execute(self, request: Request, caller: Caller) -> Awaitable[Response]:
-        """Check the parameters, run the method, and return the response to its success.
+        """Validate the parameters, and return an awaitable that runs the method.
+
+        The awaitable returns the encoded success response, or a stream if that is long.
 
         Raises:
             Fault: the parameters are wrong.
-            Failure, TemplateError, ProposalError: see ``Changes.carry_out``.
+            Failure: the call is refused or fails.
+            TemplateError: a template is invalid.
+            ProposalError: a write could not be committed, or its outcome is unknown.
             NotLeader, PassToNewLeader: nothing was changed, and the next leader may run the call.
         """
         services = self._services

@@ -1,4 +1,8 @@
-"""Step 1: parses a body, and looks up its method."""
+"""Step 1 of an XML-RPC call: parses the request body, and looks up its method.
+
+An *envelope* is the unparsed body with its HTTP context. The *session* is the call's first
+parameter, which holds the credentials.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,9 @@ _WITH_RECEIPT = re.compile(rf"(ticket[.0-9a-f-]+)/({receipts.KEY})")
 
 
 async def whole(envelope: Envelope, registry: Registry) -> Request | SystemRequest:
-    """Parse a complete body, with pauses if it is long.
+    """Parse a complete body into a ``Request``, or a ``SystemRequest`` for a ``system.*`` method.
+
+    Other calls can run while a long body is parsed.
 
     Raises:
         Fault: the body is not a valid call, or its method does not exist.
@@ -33,10 +39,14 @@ async def whole(envelope: Envelope, registry: Registry) -> Request | SystemReque
 
 
 def start(envelope: Envelope, registry: Registry) -> Request:
-    """Parse the method and the session from the first bytes of a long body.
+    """Parse the first bytes of a long body into a ``Request`` with only the method and session.
+
+    A multicall gets the session of its first call, and ``one.system.version`` as a placeholder
+    method.
 
     Raises:
-        Fault: as ``whole`` does, or the session is not within these bytes.
+        Fault: the bytes are malformed, the method does not exist, or the session is not within
+            these bytes.
     """
     call = xmlrpc.parse_start(envelope.body)
     return _request(call, registry.get(_STAND_INS.get(call.name, call.name)), envelope)

@@ -1,4 +1,4 @@
-"""Step 3: decides whether a call runs on this server, and otherwise forwards it to the leader."""
+"""Step 3 of an XML-RPC call: decides whether it runs here, or is forwarded to the leader."""
 
 from __future__ import annotations
 
@@ -36,6 +36,10 @@ class Routing:
 
     async def route(self, request: Request, caller: Caller, tables: Tables) -> bytes | None:
         """Forward the call and return the leader's response, or return None if it is to run here.
+
+        A follower forwards methods that only the leader may run. It also forwards reads if
+        ``tables`` says that its database is outdated, but serves them itself if that fails and they
+        need not be linearizable.
 
         Raises:
             Failure: the call needs a leader, and there is none or it does not answer.
@@ -93,7 +97,7 @@ class Routing:
 
 
 def _require_leader(status: RaftStatus) -> None:
-    """Raise ``Failure`` while no leader is ready. The client may retry."""
+    """Raise a transient ``Failure`` if this server is a candidate or is not ready to serve."""
     if status.role is Role.CANDIDATE:
         raise transient(failures.IN_ELECTION)
     if not status.serving:

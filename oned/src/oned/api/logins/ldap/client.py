@@ -2,6 +2,9 @@
 
 A *directory* is a set of replicated servers, which are tried in order. The functions block, and the
 module is imported at its first use.
+
+``path`` is the LDAP configuration file. ``folder`` is its parent, against which a relative CA file
+is resolved.
 """
 
 from __future__ import annotations
@@ -75,7 +78,9 @@ def verify(path: Path, name: str, password: str) -> Entry | None:
 
 
 def unreachable(path: Path) -> list[str]:
-    """Probe the directories, and return each ``host:port`` of those where no server answers.
+    """Probe each directory. Return the ``host:port`` of all servers of the unreachable ones.
+
+    A directory is unreachable only if none of its servers answers.
 
     Raises:
         ConfigError: the configuration file at ``path`` is invalid.

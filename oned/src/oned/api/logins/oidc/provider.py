@@ -161,7 +161,9 @@ class Provider:
         return userinfo | token_claims
 
     def _credentials(self, setup: _Setup) -> tuple[dict[str, str], dict[str, str]]:
-        """Return the fields and the headers that identify this client."""
+        """Return the form fields and the HTTP headers that authenticate this client's token
+        request.
+        """
         client = self._settings.client_id
         methods = setup.description.token_endpoint_auth_methods_supported
         if not setup.secret:
@@ -187,7 +189,13 @@ class Provider:
         return outcome
 
     async def _outcome_of(self, loading: Awaitable[_Setup]) -> _Setup | Unavailable:
-        """Await ``loading``, note the time, and return its result or ``Unavailable`` error."""
+        """Await ``loading``, and return its result.
+
+        An ``Unavailable`` error is returned, not raised.
+
+        Stores the time of completion in ``_loaded_at``, from which the cached outcome's age is
+        counted.
+        """
         try:
             return await loading
         except Unavailable as error:
@@ -271,7 +279,11 @@ class Provider:
 
 
 def read_files(settings: OidcSettings) -> tuple[str, ssl.SSLContext]:
-    """Return the client's secret, and a context that trusts the provider's CA. This blocks."""
+    """Return the client's secret ("" if none is configured) and a TLS context for the provider.
+
+    This blocks. Raises ``Unavailable`` if the secret or CA file cannot be read, or the secret is
+    empty.
+    """
     name = "CLIENT_SECRET_FILE"
     file = settings.client_secret_file
     try:
