@@ -49,9 +49,10 @@ class Evacuator:
     async def _move(self, oid: int) -> None:
         """Recover the VM ``oid`` from its fenced host.
 
-        First advances any operation that the host's failure has interrupted. Then, if the VM's
-        HA_POLICY asks for a move, chooses a new host and starts the move. Raises ``Failure`` if the
-        VM should move but cannot.
+        First does what needs no new host (``evacuation.settle``). That may recreate a VM that
+        cannot move, losing its disks' contents, if its HA_POLICY allows. Then, if the policy asks
+        for a move, chooses a new host and starts the move. Raises ``Failure`` if the VM should move
+        but cannot.
         """
         await self._changes.decide(evacuation.settle, oid)
         if self._changes.read(evacuation.is_due, oid):

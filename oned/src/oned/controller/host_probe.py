@@ -4,6 +4,8 @@ The results keep the leader from fencing a host that only it cannot reach, and s
 fit to lead. *Peers* are the other servers, and *facts* are what each sends them: its results,
 questions and answers. A *session* is a login that is kept open to notice a failure quickly.
 ``oned.fitness.hosts`` schedules the logins and evaluates them.
+
+A *question* asks the peers to try a login to one host, and an *answer* gives the outcome.
 """
 
 from __future__ import annotations
@@ -205,9 +207,9 @@ class HostProbe(Probe[HostFacts]):
             await asyncio.sleep(max(until_tick(LOOK_SECONDS), count / ROWS_PER_SECOND))
 
     async def _read_hosts(self) -> int:
-        """Reload the names of the machines to probe and of offline hosts.
+        """Reload from the database which machines to probe, and which hosts are offline.
 
-        Return the rows' count.
+        Returns the number of host and datastore rows that were read.
         """
         database = self._services.database
         count = 0
@@ -231,11 +233,11 @@ class HostProbe(Probe[HostFacts]):
         return count
 
     async def _follow_settings(self) -> None:
-        """Keep the login schedule's list of hosts current, and retry them when the SSH files
-        change.
+        """Keep the list of hosts that get test logins current, until cancelled.
 
-        The list is empty while the zone is inactive or this server has no peer. Runs until
-        cancelled.
+        The list is empty while the zone is inactive or this server has no peer. The sessions of
+        hosts that leave it are closed. A change of this server's SSH files, such as its key,
+        schedules new logins.
         """
         followed: list[str] | None = None
         settings: Hashable = None

@@ -2,6 +2,8 @@
 
 A *link* is one attempt to connect, and the connection that results. A *target* is a host's name and
 its driver.
+
+A new leader's first logins to hosts wait in a rate-limited *login queue*, unless they are urgent.
 """
 
 from __future__ import annotations
@@ -91,13 +93,16 @@ class Links:
 
     @asynccontextmanager
     async def to(self, target: Target, *, can_wait: bool = False) -> AsyncIterator[Connection]:
-        """Yield the connection to a host. ``Unreachable`` or a timeout in the block drops it.
+        """Yield the shared connection to a host, connecting first if necessary.
 
-        With ``can_wait``, the term's first login to the host queues behind those to other hosts,
-        until another caller needs it. Later logins never queue: that could get a host fenced.
+        If the block raises ``TimeoutError``, or an ``Unreachable`` other than ``NoAnswer``, the
+        connection is closed. With ``can_wait``, this leader's first login to the host waits in the
+        login queue, until a caller without ``can_wait`` needs it. Later logins never queue: that
+        could get a host fenced.
 
         Raises:
-            Unreachable: callers may retry immediately, because the backoff is applied here.
+            Unreachable: the connection failed or the block timed out. Callers may retry
+                immediately, because the backoff is applied here.
         """
         link = self._links.get(target)
         if link is None:
@@ -164,7 +169,10 @@ class Links:
         return self._failures.get(target)
 
     async def try_login(self, target: Target) -> None:
-        """Open and close a further connection, or raise ``Unreachable``."""
+        """Test a new login by opening and closing a separate connection.
+
+        Raise ``Unreachable`` on failure.
+        """
         (await self._drivers[target.driver].connect(target.host, self._token)).close()
 
     def disconnect(self, target: Target) -> None:
@@ -189,8 +197,12 @@ class Links:
         self._tasks.start(("connection", target), partial(self._keep, target, link))
 
     async def _keep(self, target: Target, link: _Link) -> None:
-        """Connect a link after the login queue and backoff, and drop it on failure or once it is
-        idle.
+        """Connect ``link``, and keep it open until it is idle.
+
+        Then, or if connecting fails, drop it.
+
+        Before connecting, this waits in the login queue if the link is queued, and for the backoff
+        after earlier failures.
         """
         if link.is_queued:
             await self._queues[target.driver].wait()

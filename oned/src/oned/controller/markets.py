@@ -65,10 +65,11 @@ class Markets:
             self._follow(int(oid or 0))
 
     def row_changed(self, change: RowChange) -> None:
-        """Apply a marketplace's changed settings, or poll it again when one of its LOCKED apps
-        changes.
+        """React to a changed row of a marketplace or an app.
 
-        In the second case, it may have gained or lost a file.
+        For a marketplace, polling is started, restarted or stopped to match its settings. If an app
+        was LOCKED before the change, its marketplace is polled now, because it may have gained or
+        lost a file.
         """
         if change.table == _MARKETS:
             self._follow(int(change.key or 0))
@@ -144,7 +145,8 @@ class Markets:
         """Add, update and delete a marketplace's apps to match its site's listing.
 
         Returns a line for each skipped app. ``missing`` is updated in place: it counts the
-        consecutive listings that lack each app, which is deleted at ``MISSING_ROUNDS``.
+        consecutive listings that lack each app, which is deleted at ``MISSING_ROUNDS``. An empty
+        listing is not counted, and deletes nothing.
         """
         stored: dict[int, str] = {}
         for oids in _batches(list(market.marketplaceapps)):

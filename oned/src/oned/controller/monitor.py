@@ -2,6 +2,9 @@
 
 Reports are kept in memory, and only changes are written to the database. A *lost* host is one that
 cannot be reached. A *halted* VM is RUNNING, but its domain is paused, sleeping or crashed.
+
+An *order* is a stored action for a host, such as a boot. It is *open* until its result is
+committed, and then *closed*.
 """
 
 from __future__ import annotations
@@ -141,7 +144,10 @@ class Monitor:
             self.measure_again(oid)
 
     def measure_again(self, oid: int) -> None:
-        """Measure a datastore now, for example because it has gained or lost an image."""
+        """Start a new measurement of a datastore's space now, if it is one that is measured at all.
+
+        Called, for example, when it has gained or lost an image.
+        """
         if oid in self._measured:
             self._tasks.start(("datastore", oid), partial(self._measure, oid))
 
@@ -220,7 +226,11 @@ class Monitor:
                 await self._compare(host.oid)
 
     async def _record(self, watched: _Watched, report: Report) -> None:
-        """Store a report, unless neither it nor the rows have changed since the last one."""
+        """Write a host's report to the database.
+
+        This is skipped if the report's relevant content, the host's row and the tables that the
+        result depends on are all unchanged since the last write.
+        """
         services = self._changes.services
         version = services.database.table_version(*reports.SOURCES)
         facts = reports.essence(watched.host, report), services.level, version
@@ -287,17 +297,22 @@ class Monitor:
                 self._without_halts.discard(oid)
 
     def _compare_halt(self, call: Call, vm_id: int, oid: int, report: Report) -> None:
-        """Update one VM's halt message from the report of host ``oid``, unless its order just
-        ended.
+        """Add or remove the halt message in the ERROR of the VM ``vm_id``, to match a report of
+        host ``oid``.
+
+        Does nothing if one of the VM's orders has just closed, because the report may be older than
+        that.
         """
         # Checked in the decision, which may have waited for the end of the order.
         if vm_id not in self._settling:
             halts.compare(call, vm_id, oid, report)
 
     async def _settle(self) -> None:
-        """Wait until reports can show the orders that have just closed, and compare their hosts.
+        """After a delay, compare VM states with the latest report of each host where an order just
+        closed.
 
-        Orders that close within ``_GATHER_SECONDS`` share this task, and one comparison per host.
+        The delay lets the reports show the orders' effects. Orders that close within
+        ``_GATHER_SECONDS`` share this task, and one comparison per host.
         """
         await asyncio.sleep(_GATHER_SECONDS)
         closed, self._closed = self._closed, []

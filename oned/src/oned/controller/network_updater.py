@@ -54,8 +54,9 @@ class NetworkUpdater:
             self._has_work.set()
 
     def _follow(self, network: int, vm: int, status: str) -> None:
-        """Cache the status of a VM's mark ("" if deleted), and queue the VM for its remaining
-        marks.
+        """Cache the ``status`` of a VM's mark for ``network``; "" means that the mark was deleted.
+
+        Then queue the VM for an update attempt in each network for which it still has a mark.
         """
         networks = self._marked.setdefault(vm, set())
         if status:

@@ -17,6 +17,9 @@ class Pace:
     """
 
     def __init__(self, seconds: float) -> None:
+        """Create a limiter that lets one caller proceed every ``seconds``, after a short initial
+        burst.
+        """
         self._seconds = seconds
         self._last = -math.inf
         self._turn = asyncio.Lock()

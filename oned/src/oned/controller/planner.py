@@ -44,8 +44,9 @@ class Planner:
         self._tasks.start("periodic plans", self._request_periodically)
 
     def follow(self, oid: int) -> None:
-        """Start the task for the plan of cluster ``oid``, unless it runs or ``load`` is still to
-        come.
+        """Start the task that computes or applies the plan of the cluster ``oid``.
+
+        Does nothing if that task is already running, or ``load`` has not been called yet.
         """
         if self._is_loaded and (TABLE, oid) not in self._tasks:
             self._tasks.start((TABLE, oid), partial(self._run, oid))
@@ -76,9 +77,10 @@ class Planner:
         self._tasks.cancel((TABLE, oid))
 
     async def _advance(self, oid: int) -> None:
-        """Start the migrations of a cluster's plan that may start, pause, and record finished ones.
+        """Start those migrations in the plan of cluster ``oid`` that may start now.
 
-        A migration that is refused is marked as failed.
+        A migration that is refused is marked as failed. Then sleep briefly, and record which
+        migrations have finished.
         """
         changes = self._changes
         while action := changes.read(plans.next_action, oid):

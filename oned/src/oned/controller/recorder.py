@@ -1,4 +1,7 @@
-"""Commits the results of orders. Results for VMs that arrive together share a log entry."""
+"""Commits the results of orders. Results for VMs that arrive together share a log entry.
+
+An *order* is a stored action for a host, such as a boot. Committing its result *closes* it.
+"""
 
 from __future__ import annotations
 
