@@ -420,9 +420,9 @@ class Config:
 
     @property
     def api_scheme(self) -> str:
-        """The scheme of this server's URLs: "https" only if it serves no plain HTTP.
+        """The scheme of this server's URLs: "https" if it serves only HTTPS, and otherwise "http".
 
-        With both, HTTP is preferred, because peers may lack its CA.
+        If it serves both protocols, HTTP is preferred, because peers may lack its CA certificate.
         """
         return "http" if self.api_tls is None or self.api_tls.allows_http else "https"
 
@@ -460,7 +460,12 @@ class Config:
 
 
 def _write(settings: Any, template: Template) -> None:
-    """Write each setting into ``template``, replacing any value with its name."""
+    """Write the fields of the dataclass ``settings`` into ``template``, under their oned.conf
+    names.
+
+    Existing values are replaced, but a vector keeps its unknown items. Optional sections that are
+    None are skipped.
+    """
     for item in fields(settings):
         value = getattr(settings, item.name)
         match item.metadata.get(METADATA):

@@ -44,7 +44,12 @@ def parse(text: str, root: str) -> Element:
 
 
 def template(element: Element | None, only: tuple[str, ...] = ()) -> Template:
-    """Build a template of an element's children, or of those with certain names."""
+    """Build a template from an element's children: all of them, or those whose tags are in
+    ``only``.
+
+    None gives an empty template. Raise ``ValueError`` if a value has nested markup or contains
+    ``]]>``.
+    """
     if element is None:
         return Template()
     if _TOO_DEEP(element) or (

@@ -162,13 +162,14 @@ def _stage(source: Server | str, scratch: Path, stack: ExitStack, progress: Prog
 
 
 def _report(space: Workspace, request: Request, source: str, version: str) -> Report:
-    """Build the report from the workspace's findings and counts.
+    """Build the import's report from the problems and object counts that ``space`` has collected.
 
-    Its status is READY if there are only notes, and unsupported objects that the request keeps.
+    The status is REFUSED if there is an error, or an unsupported object while
+    ``request.keeps_unsupported`` is off. Otherwise it is READY.
     """
     findings = sorted(dict.fromkeys([*space.findings, *space.keys.findings()]), key=Finding.order)
     allowed = {Severity.NOTE, *([Severity.UNSUPPORTED] if request.keeps_unsupported else [])}
-    is_ready = all(each.severity in allowed for each in findings)
+    is_ready = all(finding.severity in allowed for finding in findings)
     digest = hashlib.sha256(space.staging.digest())
     digest.update(json.dumps([findings, request.keeps_unsupported]).encode())
     return Report(

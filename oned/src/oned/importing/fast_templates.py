@@ -39,9 +39,11 @@ class Parts(NamedTuple):
 
 
 def split(body: str, only: Container[str] | None = None) -> Parts | None:
-    """Parse a VM's two templates, and return them with the XML before and after them.
+    """Parse the TEMPLATE and USER_TEMPLATE in a VM's XML, and return them with the XML before and
+    after.
 
-    Return None if the body is too long or has another form. ``only`` names the attributes to read.
+    Return None if ``body`` is too long, or not exactly as the daemon writes it. If ``only`` is
+    given, other attributes are skipped.
     """
     if len(body) > _LENGTH_MAX or body.count(_OPENING) != 1:
         return None
@@ -69,8 +71,11 @@ def split_head(head: str) -> tuple[dict[str, str], str] | None:
 
 
 def record_pattern(tags: Iterable[str], optional: Container[str]) -> re.Pattern[str]:
-    """Return a regex that matches a history record up to its VM, with a named group for each
-    tag.
+    """Return a regex that matches the XML of a history record, up to its ``<VM>`` element or its
+    end.
+
+    The elements in ``tags`` must appear in that order, but those in ``optional`` may be missing.
+    Each value is captured in a group named after its tag.
     """
     elements = (
         rf"(?:<{tag}>(?P<cdata_{tag}><!\[CDATA\[)?(?P<{tag}>[\w.:-]*)(?(cdata_{tag})\]\]>)</{tag}>)"

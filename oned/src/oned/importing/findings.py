@@ -90,8 +90,10 @@ class Report:
         return self._json(shown, source)
 
     def _json(self, findings: list[dict[str, Any]], source: str) -> str:
-        """Render the report with these findings and this source, and the number of omitted
-        findings.
+        """Render the report as JSON, with the arguments in place of its own ``findings`` and
+        ``source``.
+
+        The key ``omitted`` counts the report's findings that are left out.
         """
         content = {
             "status": self.status,

@@ -30,7 +30,10 @@ _CIPHERTEXT = re.compile(r"(?=.)(?:[\w+/]{64})*(?:[\w+/]{22}==|[\w+/]{43}=)?", r
 
 
 def read_key(path: Path) -> str:
-    """Return the first word of a key file, as OpenNebula reads it."""
+    """Return the first word of a key file, as OpenNebula reads it.
+
+    Raise ``SourceError`` if the file is unreadable, or that word is not a usable key.
+    """
     try:
         key = next(iter(textfiles.read_text(path, _KEY_BYTES_MAX).split()), "")
         AttributeCipher(key)
@@ -60,6 +63,11 @@ class KeyCheck:
     def __init__(
         self, cipher: AttributeCipher | None, paths: Mapping[str, tuple[str, ...]]
     ) -> None:
+        """Prepare to test ``cipher``, which is None if no key was given.
+
+        ``paths`` names the encrypted attributes by resource, as in ``{"VM":
+        ("CONTEXT/PASSWORD",)}``.
+        """
         self._cipher = cipher
         self._paths = paths
         self.trials = Trials()

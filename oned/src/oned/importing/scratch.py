@@ -54,7 +54,10 @@ class Scratch:
         return {"outcome": "failed", "message": "an import does not contact hosts"}
 
     def last_id(self, _table: str) -> int | None:
-        """Return None: an import has no allocated IDs besides those in its tables."""
+        """Return None, so that callers take the last used ID from the database.
+
+        A running server also tracks allocated IDs in memory, but an import does not.
+        """
         return None
 
     def execute(self, statements: Iterable[Statement]) -> None:
@@ -71,7 +74,11 @@ class NoRows(Scratch):
     """An empty ``Scratch`` for forked workers, which must not use the parent's connection."""
 
     def __init__(self, of: Scratch) -> None:
-        """Share the cipher and observations of ``of``, without opening a database."""
+        """Create a stand-in for the database ``of`` that has no connection and no rows, for forked
+        workers.
+
+        It shares the ``cipher`` and ``observed`` attributes of ``of``.
+        """
         self.cipher = of.cipher
         self.observed = of.observed
 

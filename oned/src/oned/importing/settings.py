@@ -34,7 +34,11 @@ _LEADER_HOOKS = ("RAFT_LEADER_HOOK", "RAFT_FOLLOWER_HOOK")
 
 
 def load(path: Path) -> tuple[Template, Config]:
-    """Read the old file, and return its attributes and the settings that this server has too."""
+    """Read the old oned.conf, and return its raw attributes and a ``Config`` parsed from them.
+
+    That ``Config`` ignores the settings of the daemon itself, such as PORT, LOG and RAFT, but
+    includes DB. Raise ``SourceError`` if the file is unreadable, empty or invalid.
+    """
     try:
         attributes = Template.parse(textfiles.read_text(path, MAXIMUM_SIZE), literal=True)
         if not attributes:
@@ -60,8 +64,8 @@ class Place(NamedTuple):
 def place(attributes: Template) -> Place:
     """Return the old zone's ID, and whether it is a slave, from its FEDERATION setting.
 
-    As in OpenNebula, a standalone zone ignores its ZONE_ID. Raise ``SourceError`` if a federated
-    zone's is invalid.
+    As in OpenNebula, a standalone zone ignores its ZONE_ID. A master may omit it. Otherwise, raise
+    ``SourceError`` if ZONE_ID is not a number.
     """
     federation = checks.given(attributes.vector("FEDERATION"))
     mode = federation.get("MODE", "").upper()
@@ -83,9 +87,12 @@ def not_given() -> Finding:
 
 
 def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]:
-    """Yield a note for each setting in the old file's ``attributes`` that would stop applying.
+    """Yield notes for the import's report about old settings that differ in ``new``, or have no
+    effect.
 
-    Yield an error if both configurations name the same MySQL schema.
+    ``attributes`` is the old file, and ``old`` its parsed form. Values that describe only the
+    daemon, such as PORT and LOG, are not compared. Yield an error if ``old`` and ``new`` name the
+    same MySQL schema.
     """
     pairs = {name: (before, after) for name, before, after in _pairs(old, new)}
     for name, (before, after) in pairs.items():
@@ -130,7 +137,10 @@ def _covers(known: tuple[str, ...], path: str) -> bool:
 
 
 def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
-    """Yield the name, old value and new value of each top-level setting; None for Raft's hooks."""
+    """Yield ``(name, old value, new value)`` for each top-level setting of two configurations.
+
+    For RAFT_LEADER_HOOK and RAFT_FOLLOWER_HOOK both values are None, so that they never differ.
+    """
     for item in fields(old):
         before = getattr(old, item.name)
         after = getattr(new, item.name)

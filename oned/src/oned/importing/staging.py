@@ -90,7 +90,12 @@ class Staging:
         self._connection.close()
 
     def declare(self, table: str, columns: Sequence[str]) -> bool:
-        """Record a table of the source, and return whether its rows are needed."""
+        """Record that the source has ``table``, and return True if its rows should be copied.
+
+        That is so if ``TABLES`` lists it, and ``columns`` include the required ones. It is then
+        added to ``self.present``. Otherwise it is added to ``self.others``, unless it is known to
+        be disposable.
+        """
         if table in TABLES and set(TABLES[table].columns) <= set(columns):
             self.present.add(table)
             return True
@@ -99,10 +104,12 @@ class Staging:
         return False
 
     def add(self, table: str, values: Sequence[object]) -> None:
-        """Store a row with the columns of its ``Shape``. Numbers may be given as text.
+        """Insert a row whose ``values`` follow ``TABLES[table].columns``.
+
+        Numbers may be given as text.
 
         Raises:
-            SourceError: a value has the wrong type, or the key is taken.
+            SourceError: a value has the wrong type, or another row has the same key.
         """
         shape = TABLES[table]
         row = [_checked(table, *cell) for cell in zip(shape.columns, values, strict=True)]
