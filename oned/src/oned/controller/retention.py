@@ -65,7 +65,8 @@ async def run(changes: Changes) -> None:
 async def _purge(changes: Changes, kind: str, period: Period, first: int) -> int:
     """Delete the data of one ``kind`` within ``period`` in batches, from the key ``first`` on.
 
-    Returns the key at which the next run begins, which is 0 if this one reached the end.
+    It stops early if the zone is disabled, or after ``IDLE_BATCHES_MAX`` batches that delete
+    nothing. Returns the key at which the next run begins, which is 0 if this one reached the end.
     """
     batch = Batch(END, 0)
     deleted = 0

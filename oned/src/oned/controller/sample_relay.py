@@ -108,10 +108,12 @@ class SampleRelay:
         self._file.close()
 
     def received(self, sender: str, data: bytes) -> None:
-        """Decode a peer's message, and queue its samples or its page request for ``tick``.
+        """Handle a peer's message: a batch of new samples, a request for missed ones, or a page of
+        those.
 
-        A batch's samples also become the current ones, and a gap before it is noted. An unreadable
-        message is only logged.
+        Samples are queued for saving and requests for answering; ``tick`` does both. A batch also
+        replaces the current samples in memory, and starts a catch-up if earlier batches were
+        missed. An unreadable message is only logged.
         """
         try:
             message = _DECODER.decode(data)
@@ -137,7 +139,12 @@ class SampleRelay:
                 self._gap = None if is_last else (self._gap[0], position(samples[-1]))
 
     async def tick(self) -> None:
-        """Send new samples, save those that are due, and request and serve missed ones."""
+        """Send new samples to the peers, and write queued ones to the file if a save is due.
+
+        It also requests the samples that this server has missed, and answers such requests from
+        peers. The file is opened first if this is the first call, or the zone's history ID has
+        changed.
+        """
         if self._opened_history != (history := self._history.value):
             self._last_batch = 0
             self._gap = None

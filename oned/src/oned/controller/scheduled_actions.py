@@ -2,6 +2,9 @@
 
 A *visit* is one attempt to run the due actions of a VM or job, whose ID is ``oid``. Visits are
 planned in memory. Only the tables say whether an action has run.
+
+The *zone's time* normally equals the servers' wall clocks, but does not follow a sudden jump of
+them immediately.
 """
 
 from __future__ import annotations
@@ -99,8 +102,9 @@ class Timetable:
                         await self._has_visits.wait()
 
     async def _begin(self, now: int) -> None:
-        """Correct the stored times that a wrong clock has caused, and plan visits from the
-        table.
+        """Repair the actions whose stored times came from a wrong clock, then plan all visits.
+
+        Each VM or job gets a visit at the time of its earliest pending action.
         """
         database = self._services.database
         name = self._table.name
@@ -121,10 +125,11 @@ class Timetable:
         return self._services.now() + self._services.sources.offsets().ahead
 
     def _times(self, call: Call, oid: int) -> list[int]:
-        """Return the time, on the clock of ``_now``, at which each pending action is due.
+        """Return when each pending action of the VM or job ``oid`` is due, in Unix seconds.
 
-        An action that is held back because the time is uncertain keeps its stored time, so it is
-        retried.
+        If the wall clocks have jumped ahead of the zone's time, an action that goes by the zone's
+        time is shifted by the difference. An action that is held back because the time is uncertain
+        keeps its stored time, so it is retried.
         """
         times = []
         for action in due_actions.pending(call, oid, self._table):
@@ -148,9 +153,9 @@ class Timetable:
         repair.repair(call, self._table, oid)
 
     async def _decide(self, decision: Callable[[Call, int], None], oid: int) -> None:
-        """Run ``decision`` for a VM or job as a transaction.
+        """Run ``decision(call, oid)`` as a transaction.
 
-        Errors but ``NotLeader`` are only logged.
+        ``NotLeader`` is raised. Any other error is only logged.
         """
         try:
             await self._changes.decide(decision, oid)
@@ -160,8 +165,9 @@ class Timetable:
             _log.warning("a scheduled action is retried", vm=oid, error=repr(error))
 
     async def _visit(self, oid: int) -> None:
-        """Run what is due for a VM or job, and plan its next visit, with backoff if any stays
-        due.
+        """Try to run the due actions of a VM or job, and plan its next visit.
+
+        An action that is still due afterwards is retried with backoff.
         """
         del self._visits[oid]
         now = self._now()

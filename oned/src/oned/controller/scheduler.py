@@ -133,10 +133,10 @@ class Scheduler:
                 self._retries.add(uid, oid)
 
     async def _try_next(self, backlog: Backlog) -> float:
-        """Take the next batch of VMs from a backlog, try to place it, and charge its owner the
-        time.
+        """Try to place the next VM of ``backlog``, in a batch with its owner's following VMs.
 
-        Returns the seconds spent if the first VM still waits, and otherwise 0.
+        The elapsed time counts against the owner's fair share. Returns those seconds if the first
+        VM is still unplaced, and otherwise 0.
         """
         now = self._changes.services.sources.now
         async with self._one_at_a_time:
@@ -149,7 +149,11 @@ class Scheduler:
         return seconds if oid in self._owners else 0
 
     def _is_current(self, uid: int, oid: int) -> bool:
-        """Whether the VM still waits, and was not queued again by a later change."""
+        """Return True if the VM ``oid``, just taken from a backlog, should still be placed now.
+
+        It must still be waiting and belong to ``uid``, and be neither held in the window nor queued
+        again by a later change.
+        """
         return self._is_ready(uid, oid) and not self._new.has(uid, oid)
 
     def _is_ready(self, uid: int, oid: int) -> bool:
@@ -188,7 +192,11 @@ class Scheduler:
                 backlog.pop()
 
     async def _deploy(self, placements: dict[int, Placement | None]) -> None:
-        """Deploy a batch in one entry. If that fails, find the culprit by trying each VM alone."""
+        """Deploy VMs in one transaction. ``placements`` is keyed by VM ID.
+
+        If that fails, each VM is tried in its own transaction, and a refusal is written to its
+        SCHED_MESSAGE.
+        """
         if len(placements) > 1:
             with suppress(Exception):
                 await self._changes.decide(scheduling.carry_out_all, placements)

@@ -62,6 +62,11 @@ class Sender:
         allowed: Callable[[OpenOrder], Awaitable[None]] | None = None,
         attach: Callable[[OpenOrder, Order], Order] = lambda _row, order: order,
     ) -> None:
+        """Set up the sender.
+
+        ``closed`` is called for each order that ends. Before each attempt to send an order,
+        ``allowed`` is awaited, and ``attach`` returns the order as it is to be sent.
+        """
         self.open: dict[str, OpenOrder] = {}
         self._changes = changes
         self._links = links
@@ -92,7 +97,11 @@ class Sender:
             self._dispatch(name, row)
 
     def follow_fence(self, hostname: str, phase: Phase | None) -> None:
-        """Hold back the orders of a host that is fenced, or send them once it is not."""
+        """Remember a host's fencing ``phase``, which is None if it is no longer fenced.
+
+        Its orders that the new phase forbids are held back, and those that it newly allows are
+        sent.
+        """
         former = self._fenced.pop(hostname, None)
         if phase:
             self._fenced[hostname] = phase
@@ -101,8 +110,10 @@ class Sender:
                 self._dispatch(name, row)
 
     def _dispatch(self, name: str, row: OpenOrder) -> None:
-        """Reset an order's progress and start its task, or cancel that if fencing forbids the
-        order.
+        """Reset an order's progress, and start the task that sends it.
+
+        If its host's fencing phase forbids the order, cancel that task instead, and show the reason
+        as its progress.
         """
         progress = self._progress[row.order["id"]] = Progress()
         if may_send(row, self._fenced.get(row.target.host)):
@@ -113,9 +124,11 @@ class Sender:
             progress.is_unreachable = True
 
     async def _complete(self, row: OpenOrder, progress: Progress) -> None:
-        """Send an order and commit its result, after waiting for a restore's hold and a free slot.
+        """Send an order to its host, and commit the result.
 
-        The reason for a hold, or the text of a raised ``Failure``, is shown in ``progress``.
+        It first waits while the order is held back after a restore of the zone, and then for the
+        host's concurrency limit. The reason for a hold, or the text of a raised ``Failure``, is
+        shown in ``progress``.
         """
         try:
             while reason := self._changes.read(holds.reason, row):
@@ -152,8 +165,9 @@ class Sender:
         order = self._changes.read(results.decrypted, row.order)
 
         def note(line: str) -> None:
-            """Show a line of the order's output as its progress, and check it for a lock
-            request.
+            """Show a line of the order's output as its progress.
+
+            If the line requests the lock of an LVM volume group, queue that request.
             """
             progress.output = line
             self._locks.follow(order["id"], row.target.host, progress)

@@ -34,7 +34,10 @@ class Tasks:
         return key in self._supervisor
 
     def start(self, key: Hashable, work: Callable[[], Awaitable[None]]) -> None:
-        """Start ``work``, cancelling any task with the same key."""
+        """Run ``work`` in the background, retrying after errors.
+
+        Cancel any task with the same key.
+        """
         kind = key[0] if isinstance(key, tuple) else key
         name = kind if isinstance(kind, str) else type(kind).__name__
         self._supervisor.keep(name, partial(self._attempt, key, work), key=key, task=key)
@@ -55,7 +58,11 @@ class Tasks:
         await self._supervisor.wait()
 
     async def _attempt(self, key: Hashable, work: Callable[[], Awaitable[None]]) -> None:
-        """Run ``work`` once, within the share of the event loop that all these tasks have."""
+        """Run ``work`` once, and raise ``Retry`` after an expected error.
+
+        All these tasks share a limited part of the event loop's time, so that they cannot delay
+        Raft.
+        """
         await self._turns.run(Work(self._turns.account(None)), _run_once(key, work))
 
 

@@ -1,4 +1,9 @@
-"""The interface between the server and the drivers that act on hosts."""
+"""The interface between the server and the drivers that act on hosts.
+
+An *order* is a stored action for a host, such as a boot, and a *query* is a request that is not
+stored. The *leader token* identifies the zone's history and the Raft term, so that a host can
+reject former leaders.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,10 @@ class TokenRejected(Unreachable):
     """The host rejected the leader token: it obeys a later leader, or another zone."""
 
     def __init__(self, *arguments: object, successor: Successor | None = None) -> None:
-        """``successor`` is set if the host obeys a restored copy of this zone."""
+        """Create the error.
+
+        ``successor`` is the restored copy of this zone that the host obeys, if any.
+        """
         super().__init__(*arguments)
         self.successor = successor
 
@@ -77,10 +85,12 @@ class Driver(Protocol):
         ...
 
     async def connect(self, host: str, token: Token) -> Connection:
-        """Connect to a host. It stores the leader token, and rejects lower ones from then on.
+        """Connect to a host and send it ``token``.
+
+        The host stores it, and rejects lower ones from then on.
 
         Raises:
-            Unreachable: the connection failed, or took more than ten seconds.
+            Unreachable: the connection failed or timed out.
         """
         ...
 

@@ -39,7 +39,7 @@ class Advice:
         )
 
     def no_answer(self, reason: str) -> str:
-        """Return the message for a connection that has failed for ``reason``."""
+        """Return the message for a failed connection to the host, which includes ``reason``."""
         return (
             f"Cannot connect to {self.host} at port {self.port}: {reason}. Check that the host is "
             f"up and no firewall blocks the port, and run `systemctl start sshd` there."
