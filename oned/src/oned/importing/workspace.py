@@ -74,6 +74,12 @@ class Workspace:
         now: int,
         progress: Progress,
     ) -> None:
+        """Begin an import from the source rows in ``staging`` into the database ``target``.
+
+        ``version`` is OpenNebula's major and minor version, and ``keys`` tests the encryption key
+        on each object. ``progress`` is called with a kind of object, the number done, and the
+        total.
+        """
         self.staging = staging
         self.target = target
         self.version = version
@@ -94,7 +100,10 @@ class Workspace:
         return self._held[model]
 
     def view(self, model: type[T], oid: int) -> T:
-        """Return a held object that another one refers to, or raise ``ValueError``."""
+        """Return the held object of class ``model`` with the ID ``oid``.
+
+        Raise ``ValueError`` if there is none.
+        """
         if (held := self.held(model).get(oid)) is None:
             raise ValueError(f"its {model.KIND.word} {oid} does not exist")
         return held
@@ -104,7 +113,10 @@ class Workspace:
         self._held[type(found)][found.oid] = found
 
     def draft(self) -> Draft:
-        """Return an empty set of row changes, with the server as its caller, for ``store``."""
+        """Return a new ``Draft``, which collects row changes until it is passed to ``store``.
+
+        It acts with the server's own identity, and not as a user.
+        """
         call = Call(
             method="import",
             caller=SERVER,
@@ -123,10 +135,13 @@ class Workspace:
         *,
         prepare: Callable[[Element], None] | None = None,
     ) -> None:
-        """Convert each object of a pool. One that is malformed becomes a finding.
+        """Parse each source object of the class ``model``, and pass it to ``convert``.
+
+        Each is counted for the report. A malformed one is recorded as an error finding, and the
+        loop continues.
 
         Args:
-            model: its class.
+            model: the class of the objects.
             convert: is given the object, and its XML without the templates.
             prepare: adapts the XML before the object is built.
         """
@@ -141,10 +156,11 @@ class Workspace:
             self.count(kind.root, total)
 
     def checked(self, oid: int, found: T) -> T:
-        """Return a parsed object, with its owner's and group's names brought up to date.
+        """Validate the parsed object ``found``, update its user and group names in place, and
+        return it.
 
-        Also record whether the key decrypts its encrypted values. Raise ``ValueError`` if its ID is
-        out of range, or differs from ``oid``, that of its row.
+        Also record whether the import's encryption key decrypts its encrypted attributes. Raise
+        ``ValueError`` if its ID is out of range, or differs from ``oid``, the ID of its source row.
         """
         if found.oid != oid or not 0 <= oid <= OID_MAX:
             raise ValueError(f"its body has the ID {found.oid}")
@@ -159,9 +175,11 @@ class Workspace:
         self._progress(kind, self.counts[kind], total)
 
     def branch(self, *, reads: bool) -> Workspace:
-        """Return a workspace that collects its results in a ``Part``, and changes nothing.
+        """Return a copy of this workspace that collects SQL statements instead of executing them.
 
-        Its drafts see the rows that are stored only if ``reads`` is set.
+        It has its own findings and quota usage, which ``part`` returns with the statements. Its
+        drafts (sets of row changes) read the target database if ``reads`` is set, and otherwise see
+        no rows.
         """
         branch = copy(self)
         branch.findings = []
@@ -248,7 +266,11 @@ class Workspace:
             totals[metric] = totals.get(metric, 0) + amount
 
     def store(self, found: PoolObject, draft: Draft | None = None) -> None:
-        """Write an object with its derived rows, and the other rows of ``draft``."""
+        """Write the object ``found`` and its derived rows, with any row changes collected in
+        ``draft``.
+
+        A branch only collects the statements.
+        """
         draft = draft or self.draft()
         for members in found.reference_sets().values():
             members.added |= members.inline

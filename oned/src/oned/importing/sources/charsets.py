@@ -20,10 +20,14 @@ _BYTES = {ord(character): byte for byte, character in enumerate(_CHARACTERS)}
 
 
 def decode(data: bytes, *, table: str = "", connection: str = "") -> str:
-    """Decode a value, given the character sets of its table and of the transfer.
+    """Decode a text value from the database, and undo a double UTF-8 encoding.
 
-    Either is ``UNKNOWN`` if a dump does not state it. Text that is valid UTF-8 after the
-    reversal is taken as doubly encoded, since that rarely happens by chance.
+    ``table`` and ``connection`` name the character sets of its table and of the dump's connection,
+    or are ``UNKNOWN`` if the dump does not state them. If they allow a double encoding, it is
+    undone whenever that gives valid UTF-8, which rarely happens by chance.
+
+    Data that is not UTF-8 is read as latin1 if either character set is latin1, and otherwise raises
+    ``SourceError``.
     """
     try:
         text = data.decode()

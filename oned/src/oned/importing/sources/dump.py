@@ -39,10 +39,14 @@ _BRACKETS = {
 
 
 def read(source: Callable[[int], bytes], new_staging: Callable[[], Staging]) -> Staging:
-    """Return the rows of the one database of OpenNebula in a dump.
+    """Parse a dump, and return a temporary database with the rows of the OpenNebula database in it.
+
+    ``source(n)`` reads more bytes of the dump. ``new_staging`` creates an empty temporary database.
+    If the dump has no OpenNebula database, the result is its first database or an empty one.
 
     Raises:
-        SourceError: with the line at which the dump cannot be read.
+        SourceError: the dump is invalid (with the line), is truncated, or has several OpenNebula
+            databases.
     """
     parser = _Parser(source, new_staging)
     try:
@@ -71,6 +75,10 @@ def _name(token: bytes) -> str:
 
 class _Parser:
     def __init__(self, source: Callable[[int], bytes], new_staging: Callable[[], Staging]) -> None:
+        """Prepare to parse the dump whose bytes ``source(n)`` reads.
+
+        ``new_staging`` creates the temporary store for the rows of each database in the dump.
+        """
         self.tokens = Tokens(source, self._comment)
         self.databases: dict[str, Staging] = {}
         self._new_staging = new_staging

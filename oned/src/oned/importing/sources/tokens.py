@@ -49,6 +49,10 @@ class Tokens:
     """
 
     def __init__(self, read: Callable[[int], bytes], comment: Callable[[bytes], None]) -> None:
+        """Prepare to tokenize the bytes that ``read(n)`` returns.
+
+        ``comment`` is called with each SQL comment.
+        """
         self.has_escapes = False
         self._read = read
         self._comment = comment

@@ -22,7 +22,11 @@ class Truncated(SourceError):
 
 
 def unexpected(token: bytes, expected: str) -> SourceError:
-    """Build the error for a token, without repeating it: it may be a secret."""
+    """Return the error for finding ``token`` in place of ``expected``; ``Truncated`` at the dump's
+    end.
+
+    The message does not quote the token, which may be a secret.
+    """
     if token == END:
         return Truncated("it ends in the middle of a statement")
     return SourceError(f"{expected} is expected")

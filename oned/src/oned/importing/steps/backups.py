@@ -44,6 +44,8 @@ class Backups:
         """Validate and store a backup job and its schedules, and remember its VMs.
 
         Its unfinished backups are marked as failed.
+
+        The job becomes read-only if it is invalid, or its datastore is read-only.
         """
         with self._space.checking(job, "Change it with 'onebackupjob update'."):
             checks.validate(attributes.SCHEMA, job.template)
@@ -64,9 +66,12 @@ class Backups:
     def link(self, space: Workspace, vm: Vm) -> dict[int, set[int]]:
         """Update ``vm.backups`` to match the imported images and jobs, and report any problems.
 
-        A VM whose increments are being merged is made read-only. For sources before 6.10, which do
-        not record them, return the disk IDs in each backup by image ID. Otherwise return an empty
-        dict.
+        LAST_BACKUP_ID is cleared, because no disk has tracked its changes since OpenNebula's last
+        backup. A VM that is not DONE, and whose increments are being merged, is made read-only.
+
+        Returns:
+            The disk IDs in each of the VM's backups, by image ID, if the source is older than 6.10
+            and so does not record them. Otherwise an empty dict.
         """
         images = self._images.get(vm.oid, [])
         backups = vm.backups

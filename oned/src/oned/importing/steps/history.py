@@ -76,7 +76,9 @@ def _built(items: Mapping[str, str]) -> HistoryRecord:
 def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]]) -> None:
     """Write a VM's history and accounting rows, and set ``vm.record`` to its last record.
 
-    ``rows`` has each record's SEQ and XML. Only the last record of a VM on a host stays open.
+    ``rows`` has each record's SEQ and XML. The accounting row of the last record is only added to
+    ``draft``, which the caller writes. Every record gets an end time, except the last one of a VM
+    that is still on a host.
     """
     stays = [_Stay(_head(vm.oid, seq, body), body) for seq, body in rows]
     if vm.record and (not stays or stays[-1].record.seq < vm.record.seq):
