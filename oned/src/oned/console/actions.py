@@ -1,4 +1,7 @@
-"""Runs the button actions of release 0.3's pages, which may stay open during an upgrade."""
+"""Runs the button actions of release 0.3's web console, whose tabs may outlast an upgrade.
+
+``viewer`` calls the API as the logged-in user. ``asked`` names the action and its object.
+"""
 
 from __future__ import annotations
 
@@ -42,10 +45,14 @@ class Action(Struct, forbid_unknown_fields=True):
 
 
 async def carry_out(viewer: Viewer, asked: Action) -> Json:
-    """Run an action through the API. Return the answered ``id``, and ``notes`` on skipped VMs.
+    """Run an action through the API, and return a dict with ``id`` and ``notes``.
+
+    ``id`` is the ID that the API returned, such as a new VM's. For "flush", which disables a host
+    and reschedules its VMs, it is the host's ID, and ``notes`` lists the VMs that stay. Other
+    actions have no notes.
 
     Raises:
-        Failure: the API refused, or the outcome is unknown.
+        Failure: the action is invalid, the API refused, or the outcome is unknown.
     """
     if asked.action == "flush":
         return {"id": asked.id, "notes": await _flush(viewer, asked.id)}

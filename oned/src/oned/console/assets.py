@@ -41,6 +41,7 @@ class Assets:
     """
 
     def __init__(self, novnc: Path | None) -> None:
+        """Serve noVNC from the directory ``novnc``, or from ``NOVNC_DIRECTORIES`` if it is None."""
         self._novnc_directories = (novnc,) if novnc else NOVNC_DIRECTORIES
         self._novnc: dict[str, _File] = {}
 

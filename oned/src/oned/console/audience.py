@@ -42,7 +42,11 @@ class Access(NamedTuple):
 
 
 def of(call: Call, found: PoolObject, access: Access | None = None) -> Audience:
-    """Return who may use an object besides its owner and administrators, now or with ``access``."""
+    """Return the audience of the object ``found``, without its owner and the administrators.
+
+    ``access`` replaces the object's current sharing settings, to preview a change. If everybody may
+    use the object, that is the only entry.
+    """
     access = access or Access.of(found)
     clusters = None if access.is_private else found.cluster_ids
     rules = call.rules.giving(Right.USE, found.KIND.type, found.oid, found.gid, clusters)
@@ -63,11 +67,13 @@ def all_groups(call: Call) -> set[int]:
 
 
 def describe(call: Call, found: PoolObject, access: Access | None = None) -> list[str]:
-    """Return English phrases that say who may use an object, now or with ``access``.
+    """Return English phrases that say who may use the object ``found``.
 
-    The caller must be allowed to manage the object. Only administrators may read ACL rules. So a
-    tenant learns which of their own groups may use it, and whether others may, but no other name,
-    number, rule or VDC.
+    ``access`` replaces the object's current sharing settings, to preview a change. This does not
+    check that the user may manage the object, so do that first.
+
+    Only administrators may read ACL rules. So a tenant learns which of their own groups may use the
+    object, and whether others may, but not who they are or which rule or VDC allows it.
     """
     audience = of(call, found, access)
     if not call.caller.is_admin:

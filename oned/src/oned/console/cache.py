@@ -42,9 +42,10 @@ class Cache:
         The result is the cache's own dict, to which the caller adds the values that it reads.
 
         Args:
-            table: the pool.
-            column: identifies the values.
-            snapshot: changes whenever the server installs a snapshot, which the journal misses.
+            table: the objects' table, such as "vm_pool".
+            column: the cache key. It is not called here.
+            snapshot: a value that changes when the server installs a Raft snapshot. The journal
+                misses those, so all of the table's cached values are then dropped.
         """
         self._restart_idle_timer()
         before, number = self._seen.get(table, (None, 0))

@@ -45,7 +45,7 @@ def of_datastore(store: Datastore) -> Space | None:
 
 
 def total(spaces: Iterable[Space]) -> Space:
-    """Return the sum of the distinct storage behind these measurements."""
+    """Return the total and free space of ``spaces``, counting shared storage only once."""
     systems: dict[Hashable, dict[str, Space]] = defaultdict(dict)
     shared: dict[int, list[Space]] = defaultdict(list)
     for space in sorted(spaces, key=lambda space: bool(space.host)):

@@ -55,7 +55,11 @@ class Journal:
         return next(reversed(self._changed[table].values()), 0)
 
     def of(self, table: str, oid: int) -> int:
-        """Return a number that grows when an object changes."""
+        """Return the sequence number of an object's last change, for use as its version.
+
+        For an object without a recorded change, return the number of the last change that was
+        evicted from its table's records, or 0.
+        """
         return self._changed[table].get(oid) or self._forgotten.get(table, 0)
 
     def since(self, table: str, number: int) -> frozenset[int] | None:

@@ -59,7 +59,10 @@ def check_origin(request: web.BaseRequest) -> None:
 
 
 def check_change(request: web.BaseRequest) -> None:
-    """Check a write for CSRF: raise ``Refusal`` on a foreign origin or no ``REQUEST_HEADER``."""
+    """Protect a write from CSRF: raise ``Refusal`` unless the console's own script sent it.
+
+    The request must have the console's origin and the header ``REQUEST_HEADER``.
+    """
     check_origin(request)
     if REQUEST_HEADER not in request.headers:
         raise Refusal(403, f"The request lacks the header {REQUEST_HEADER}")

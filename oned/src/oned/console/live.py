@@ -129,8 +129,9 @@ class Pages:
     def _slot(self, page: _Page, payer: Payer) -> Iterator[None]:
         """Register a page as open inside the block, and count it against its user's limit.
 
-        Over the limit, the page is told to close with ``TOO_MANY``, but the block still runs. Row
-        changes are recorded meanwhile.
+        Over the limit, the page is told to close with ``TOO_MANY``, but the block still runs.
+        During the block the shared journal records which objects change, so that views can be
+        updated.
         """
         if refusal := self._shares.refusal(payer):
             self._services.metrics.reject("console_pages")
@@ -160,7 +161,10 @@ class _Page:
             self._ended.set_result((code, reason))
 
     async def serve(self) -> tuple[int, str]:
-        """Run until the page has ended; return the close code and its reason."""
+        """Receive subscriptions, and send views and heartbeats, until the page ends.
+
+        Returns the WebSocket close code and reason.
+        """
         if self._ended.done():
             return self._ended.result()
         async with self._tasks:
@@ -169,7 +173,10 @@ class _Page:
             return await self._ended
 
     def _start(self, part: Coroutine[Any, Any, None], key: Hashable = None) -> None:
-        """Start one of the page's tasks. The page ends when the task returns or fails."""
+        """Run ``part`` as a task that can be cancelled by ``key``.
+
+        The page ends when the task returns or raises, but not if it is cancelled.
+        """
         self._tasks.awaited("console page", part, key=key).add_done_callback(self._part_ended)
 
     def _part_ended(self, task: asyncio.Task[None]) -> None:
@@ -198,7 +205,10 @@ class _Page:
             await self._socket.send_frame(message, WSMsgType.TEXT)
 
     async def _send_heartbeats(self) -> None:
-        """On each tick, send the time, the zone's level, and whether this server is current.
+        """Send a heartbeat every ``TICK_SECONDS``, until cancelled.
+
+        Each has the time, the zone's feature level, and whether this server is serving and has a
+        leader.
 
         Raises:
             LoggedOut: the login has ended.
@@ -256,9 +266,10 @@ class _Page:
 
 
 async def _read(view: View) -> tuple[Json, Failure | None]:
-    """Read a view.
+    """Compute a view, and return a pair: the message for the page, and the ``Failure`` or None.
 
-    Return the message with its ``data`` or ``error``, and any ``Failure`` raised.
+    The message has the view under ``data``, or else a text under ``error``. A database error gives
+    an error message without a ``Failure``.
     """
     try:
         return {"data": await view.read()}, None

@@ -2,6 +2,9 @@
 
 A login's *ticket*, a signed session string, is kept in a cookie that scripts cannot read. A
 ``Holder`` is an authenticated user, with the login token that they used, if any.
+
+A *challenge* is a signed proof of a login's first step, which the browser sends back with its
+second-factor code. A ``Refusal`` is an HTTP error.
 """
 
 from __future__ import annotations
@@ -60,7 +63,10 @@ class Logins:
         self._unrecorded.cancel_all()
 
     async def viewer(self, request: web.BaseRequest) -> Viewer:
-        """Return the user of a request, identified by its cookie. Raises ``Refusal``."""
+        """Return the user whose ticket is in the request's cookie.
+
+        Raises ``Refusal`` if the ticket is missing or invalid, or this server cannot check it.
+        """
         address = self._services.clients.address(request)
         return await self.identify(request.cookies.get(COOKIE, ""), address)
 
@@ -96,9 +102,10 @@ class Logins:
         return self.admit(request, holder)
 
     async def take_code(self, request: web.BaseRequest) -> web.Response:
-        """Check the posted second-factor code, and respond with the session cookie.
+        """Check the posted second-factor code, use it up, and respond with the session cookie.
 
-        Raises ``Refusal`` if the code or its challenge is invalid.
+        If the user has no second factor yet, a right code enrols the one that was offered. Raises
+        ``Refusal`` if the code or its challenge is invalid.
         """
         answer = await guards.read_json(request, Answer)
         address = self._services.clients.address(request)
@@ -172,8 +179,9 @@ class Logins:
     async def log_out(self, request: web.BaseRequest) -> web.Response:
         """Revoke the request's ticket, and respond by deleting the cookie.
 
-        This server refuses the ticket immediately. A background task records the logout in the zone
-        as soon as there is a leader.
+        This server refuses the ticket immediately. A background task stores the logout for the
+        other servers as soon as there is a leader, unless ``UNRECORDED_MAX`` logouts are already
+        waiting. The response waits up to ``RETRY_SECONDS`` for that task.
         """
         services = self._services
         session = request.cookies.get(COOKIE, "")
@@ -194,7 +202,11 @@ class Logins:
         return response
 
     async def _record(self, ticket: Ticket, login_id: str, address: str) -> None:
-        """Record a logout in the zone. Retry until that succeeds or the ticket expires."""
+        """Call ``one.user.logout`` for ``login_id``, so that all servers reject that login.
+
+        ``ticket`` authenticates the call. A failed call is retried until the ticket becomes invalid
+        or the database cannot be read.
+        """
         with suppress(Refusal, StorageError):
             while True:
                 with suppress(Failure):

@@ -69,7 +69,9 @@ class Names:
         return ids[:NAMESAKES_MAX]
 
     async def visible(self, noun: str, ids: list[int]) -> set[int]:
-        """Return those of these objects that the user may see."""
+        """Return the IDs in ``ids`` whose objects, of type ``noun``, exist and are visible to
+        the user.
+        """
         table = kinds()[noun].table
         allowed = self._condition(noun)
         sql = (
@@ -95,8 +97,8 @@ class Names:
     def _select(self, noun: str, column: str, condition: str, value: str | int | None) -> list[Any]:
         """Return ``column`` of up to ``NAMESAKES_MAX`` visible matching objects, newest first.
 
-        ``condition`` is SQL with one placeholder, for ``value``. The result is empty if the zone's
-        level lacks the table.
+        ``condition`` is SQL with one placeholder, for ``value``. The result is empty if the zone
+        has not been upgraded to support this type of object.
         """
         call = self._call
         kind = kinds()[noun]

@@ -1,6 +1,7 @@
-"""Finds out whether an action took effect after its answer was lost, without sending it again.
+"""Finds out whether a console action took effect, if its response was lost.
 
-Each function returns ``took_effect``, and a ``text`` for the user.
+The action, ``asked``, is not sent again. Each function reads as the logged-in user, ``viewer``, and
+returns a dict with the boolean ``took_effect`` and a ``text`` for the user.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Asks other servers for views that only they can compute, with the user's own ticket."""
+"""Asks other servers for console *views*, JSON documents, that only they can compute.
+
+Each request carries the session of ``viewer``, the logged-in user. A *report* is the view of a
+server's own status.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,11 @@ READ_VIEW = Procedure(
 async def ask(
     viewer: Viewer, server_id: int, view: str, oid: int = -1, image: int = -1
 ) -> dict[str, Any] | None:
-    """Return a view as another server computes it; None if it does not answer or refuses."""
+    """Return the view named ``view`` as the server ``server_id`` computes it.
+
+    ``oid`` and ``image`` are the IDs of the object and the image that the view is about, or -1.
+    Returns None if the server is not a member, does not answer, or refuses.
+    """
     services = viewer.services
     if (member := services.database.configuration().get(ServerId(server_id))) is None:
         return None
