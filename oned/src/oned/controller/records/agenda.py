@@ -2,6 +2,9 @@
 
 A *record* is a sealed copy of a VM's definition beside its disks. VMs that have changed themselves
 are *urgent*. Others wait in a *backlog*, which is written at a limited rate.
+
+A *delayed* VM becomes due after ``DELAY_SECONDS``. A VM *on hold* waits until a restored zone has
+compared its database with its hosts.
 """
 
 from __future__ import annotations
@@ -79,9 +82,11 @@ class Agenda:
         return bool(self._urgent or self._backlog or self._delayed or self._changed_objects)
 
     def follow(self, changes: Sequence[RowChange]) -> None:
-        """Remember which VMs have changed.
+        """Note the VMs in ``changes`` as recently changed, so that they come first if this server
+        is elected.
 
-        On the leader, also queue records and wake the writer.
+        On the leader, also queue the VMs whose records the changes have outdated, and wake the
+        record writer.
         """
         for change in changes:
             if change.table == _VMS:
@@ -92,7 +97,7 @@ class Agenda:
             self.wake()
 
     def add_all(self, live: Sequence[int]) -> None:
-        """Add the VMs ``live`` to the backlog, beginning with the most recently changed."""
+        """Add the VM IDs in ``live`` to the backlog, beginning with the most recently changed."""
         self.add(filter(set(live).__contains__, reversed(self._recent)))
         self.add(live)
 

@@ -84,7 +84,12 @@ class RecordWriter:
         self._has_work = asyncio.Event()
 
     def attach(self, row: OpenOrder, order: Order) -> Order:
-        """Return the order with its VM's present record, or as it is if it gets none."""
+        """Return a copy of ``order``, an action for a host, that also carries its VM's current
+        record.
+
+        ``order`` is returned unchanged if orders of its kind carry no record, a rate limit is
+        reached, or the record cannot be written now.
+        """
         if sites.may_carry(row) and self._admit(row) and (call := self._call()).has(LEVEL):
             site = sites.of_order(call, row)
             self._builder.advance(call)
@@ -93,10 +98,12 @@ class RecordWriter:
         return order
 
     def _admit(self, row: OpenOrder) -> bool:
-        """Return True if an order may carry a record, and count a VM's first boot against its
-        limit.
+        """Apply the rate limit for records that accompany a VM's first boot.
 
-        Only first boots are limited, to ``FIRST_BOOTS`` in ``FIRST_BOOTS_SECONDS``.
+        Return True if the order passes.
+
+        ``FIRST_BOOTS`` first boots pass in ``FIRST_BOOTS_SECONDS``, and each that passes is
+        counted. All other orders pass.
         """
         if row.purpose != Deploy.KIND.name:
             return True
@@ -159,7 +166,11 @@ class RecordWriter:
         return self._queues[host]
 
     async def _drain(self, host: str) -> None:
-        """Send batches until the host's queue is empty. If it does not answer, retry all later."""
+        """Send batches to a host until its queue is empty, and then delete the queue.
+
+        If the host is offline or does not answer, its remaining VMs return to the agenda for a
+        later retry.
+        """
         queue = self._queues[host]
         try:
             while (queue.due or queue.obsolete) and self._state_of(host) != OFFLINE:
@@ -183,10 +194,12 @@ class RecordWriter:
         return outline.state if outline else None
 
     async def _send_batch(self, host: str, queue: _Queue) -> None:
-        """Send a host the next batch of its queue, and schedule a retry for each write that fails.
+        """Send a host its next batch of record writes and deletions.
 
-        If the query raises, its VMs return to the queue. Detached records that the host newly lists
-        put their VMs on the agenda.
+        Schedule a retry for each failed write.
+
+        If sending raises, the batch's VMs return to ``queue``. If the host's answer lists detached
+        records that were not known, their VMs are added to the agenda.
         """
         # The timeout is outside, so that it does not drop the connection of the host's orders.
         async with (
@@ -219,7 +232,12 @@ class RecordWriter:
                 self._settle(oid, site.directory)
 
     def _build_batch(self, host: str, queue: _Queue) -> tuple[WriteRecords, dict[int, Site]]:
-        """Take the next batch from a queue. Return its query, and the site of each VM in it."""
+        """Remove the next batch from ``queue``, and build the query that writes and deletes its
+        records.
+
+        Returns the query, and the site of each record to write, by VM ID. A VM whose site has
+        changed, or whose record cannot be built now, returns to the agenda.
+        """
         call = self._call()
         sent = {}
         self._builder.advance(call)
@@ -279,9 +297,10 @@ class RecordWriter:
         )
 
     def _retry(self, oid: int, error: str) -> None:
-        """Queue a VM for later. With an ``error``, also log it and list the record as unwritten.
+        """Put a VM on the agenda for a delayed retry.
 
-        That list is shown among the zone's problems. Errors during a VM's operation are ignored.
+        A non-empty ``error`` also lists the VM among the zone's problems, and is logged the first
+        time. The error is ignored while the VM has an operation in progress.
         """
         self._agenda.delay(oid)
         # An operation may have yet to create the directory, or may just have deleted it.
@@ -291,9 +310,11 @@ class RecordWriter:
             self._unwritten.add(oid)
 
     def _settle(self, oid: int, directory: str) -> None:
-        """Clear a VM's write failure, and queue its detached records elsewhere for deletion.
+        """Note that a VM's record is now current in ``directory``, or with "" that the VM needs
+        none.
 
-        ``directory`` is where its record now is, or "" if it needs none.
+        This clears the VM's write failure, and queues its detached records in other directories for
+        deletion.
         """
         self._unwritten.discard(oid)
         for site in sorted(self._detached.pop(oid, ())):

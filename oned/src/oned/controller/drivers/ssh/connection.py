@@ -88,7 +88,11 @@ class AgentConnection:
         self._tasks.keep("agent's pings", self._ping, host=host)
 
     async def accept(self, token: Token) -> None:
-        """Send the leader token. The connection is closed if the host rejects it."""
+        """Send the host the token that identifies this leader, and wait until the host accepts it.
+
+        On a rejection (``TokenRejected``) or any other error, the connection is closed and the
+        error raised.
+        """
         factor = self._timeouts.factor
         patience = wire.Patience(libvirt=factor("libvirt"), mounts=factor("mount"))
         try:

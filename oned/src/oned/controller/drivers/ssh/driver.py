@@ -70,7 +70,7 @@ class SshDriver:
     ) -> AsyncIterator[Stream]:
         """Start one of the agent's stream programs with ``request``, and yield a byte stream to it.
 
-        Raises ``StreamError`` if the target is unreachable or no SSH host. See
+        Raises ``StreamError`` if the target is unreachable, or does not use the SSH driver. See
         ``oned.transactions.streams.Streams``.
         """
         if target.driver != "ssh":

@@ -79,8 +79,10 @@ class _Dialer:
             return await loop.create_connection(factory, last, port)
 
     async def is_address_unconfirmed(self) -> bool:
-        """Return True if the name did not resolve, or a new lookup does not confirm a cached
-        address.
+        """Return True if the last connection attempt may not have used the host's real address.
+
+        That is so if its name did not resolve, or if the address came from a cache and a new DNS
+        lookup fails or differs.
         """
         if self._resolved is None:
             return bool(self._host)
@@ -101,9 +103,10 @@ class Login:
         self._known_hosts = KnownHosts(b"")
 
     async def connect(self, host: str, connect_seconds: float = 0) -> asyncssh.SSHClientConnection:
-        """Log in to a host whose key is known, or raise ``Unreachable``.
+        """Log in to a host whose key is known, and return the connection or raise ``Unreachable``.
 
-        ``connect_seconds`` is a shorter limit for the TCP connection, unless that has a jump host.
+        A nonzero ``connect_seconds`` is a separate timeout for the TCP connection. It is ignored
+        with a jump host or a proxy command.
         """
         if not _HOST.fullmatch(host):
             raise NotAttempted(f"{host!r} is neither a host name nor an IP address.")

@@ -80,7 +80,11 @@ def open_permitted(origin: Origin, private: Sequence[Path]) -> BinaryIO | None:
 
 
 def _is_reachable(path: Path, safe_dirs: Iterable[str]) -> bool:
-    """Return True if ``path`` is in a safe directory, and all users may enter those in between."""
+    """Return True if ``path`` is within one of ``safe_dirs``, and accessible from there to all
+    users.
+
+    Each directory between the safe directory and ``path`` must be world-executable.
+    """
     roots = {Path(os.path.realpath(root)) for root in safe_dirs}
     for step in (path, *path.parents):
         if step in roots:
@@ -104,10 +108,10 @@ class _Upload:
         self._accepted = 0
 
     def start(self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]) -> None:
-        """Start a task that serves a new connection, or close it if the offer has ended or is used
-        up.
+        """Start a task that sends the file over a new connection from the host.
 
-        One offer accepts ``_CONNECTIONS_MAX`` connections in total.
+        The connection is closed instead if the file is no longer served, or ``_CONNECTIONS_MAX``
+        connections were already accepted.
         """
         if self._file.closed or self._accepted >= _CONNECTIONS_MAX:
             writer.close()
