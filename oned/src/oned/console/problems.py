@@ -1,4 +1,8 @@
-"""Formats the current problems of the zone and of its objects for pages. It detects none itself."""
+"""Formats the current problems of the zone and its objects for the web console.
+
+It detects none itself. A ``Concern`` is a problem of the zone or a server, and an ``Affected`` is
+one object, such as a VM, with its problem.
+"""
 
 from __future__ import annotations
 
@@ -59,9 +63,10 @@ def of_zone(concerns: Iterable[Concern], reports: Sequence[Mapping[str, Any]]) -
 
 
 def _runbook(concern: Concern, report: Mapping[str, Any] | None) -> str:
-    """Return the name of the page in docs/runbooks for a concern.
+    """Return the name of the page in docs/runbooks for a concern, or else ``GENERAL_RUNBOOK``.
 
-    The problem ``trouble`` has a page for each cause, which the server's status ``report`` reveals.
+    The generic problem ``problems.TROUBLE`` has several runbooks. ``report``, the affected server's
+    status, selects one.
     """
     problem = problems.ALL.get(concern.name)  # None if a later release reports it
     if problem is problems.TROUBLE and report and report["database"] == "ok":
@@ -104,7 +109,10 @@ async def of_objects(
 
 
 def _item(affected: Affected, path: str, name: str) -> dict[str, Any]:
-    """Return an entry whose sentence begins with ``name``, which links to ``path``."""
+    """Return the dict that displays one object's problem, with its text, cause and remedy.
+
+    The browser shows ``name`` before the text, as a link to the console's ``path``.
+    """
     return {
         "problem": affected.problem.name,
         "tone": "bad" if affected.problem in _OUTAGES else "warn",

@@ -1,4 +1,9 @@
-"""The HTTP paths below ``/console``."""
+"""Serves the web console's HTTP paths, below ``/console``.
+
+A *page* is an open browser tab, and a *view* is a JSON document that it shows. A *form* is a dialog
+that ends in an API call. A *ticket* is the signed session in the login cookie. To *catch up* is to
+wait briefly until this server has applied the leader's writes.
+"""
 
 from __future__ import annotations
 
@@ -48,6 +53,10 @@ class Console:
         report: Callable[[], Json],
         problems: ProblemIndex | None = None,
     ) -> None:
+        """Build the console, and add its routes to ``server`` unless oned.conf disables it.
+
+        ``feed`` delivers row changes, and ``report`` returns this server's status.
+        """
         self._api = api = server.internals
         settings = api.services.config.console
         journal = Journal(feed)
@@ -205,7 +214,11 @@ class Console:
         return response
 
     async def _as_api_request(self, request: web.BaseRequest) -> web.BaseRequest:
-        """Copy a request for the same path outside the console, with the ticket as password."""
+        """Authenticate a console request, and return a copy that the API's own handlers accept.
+
+        The copy lacks the ``/console`` prefix and the Origin header, and has the user's ticket as
+        its Basic credentials. Raises ``Refusal`` if the user is not logged in.
+        """
         viewer = await self._logins.viewer(request)
         headers = request.headers.copy()
         headers["Authorization"] = f"Basic {b64encode(str(viewer.ticket).encode()).decode()}"

@@ -3,6 +3,8 @@
 A *challenge* is a signed ticket that proves that the first step was passed, so any server can
 accept the code. A new secret and its recovery codes are derived from the challenge, and stored once
 a code is right.
+
+A *holder* is an authenticated user, with the factors that the login has passed.
 """
 
 from __future__ import annotations
@@ -73,7 +75,7 @@ class SecondFactors:
     async def check(self, answer: Answer, address: str) -> Holder:
         """Verify a challenge and its code, mark the code as used, and return the logged-in holder.
 
-        If the user has no factor yet, a right code enrols the challenge's.
+        If the user has no factor yet, a right code enrols the secret derived from the challenge.
 
         Raises:
             Refusal: the challenge has expired, or the code is wrong, used or throttled.
@@ -119,8 +121,9 @@ class SecondFactors:
     async def _use(self, viewer: Viewer, code: str) -> Verdict:
         """Have the leader check a code and mark it as used in this zone, and return the verdict.
 
-        A recovery code is then consumed in all zones. So is a right TOTP code in a federation,
-        where an unavailable master is tolerated.
+        A second call then uses up a recovery code for all zones, and its verdict is returned. In a
+        federation that supports it, a right TOTP code gets that call too, but stays right if the
+        master zone is unavailable. Other errors raise ``Failure``.
         """
         services = self._services
         verdict = Verdict(await viewer.write("one.user.checkcode", code))

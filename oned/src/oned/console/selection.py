@@ -112,6 +112,11 @@ class Selection:
         filters: Sequence[tuple[Column, Classifier]] = (),
         sort: str = "",
     ) -> None:
+        """Create an empty selection of the objects that ``viewer`` may see. ``refresh`` fills it.
+
+        Each filter is a column, and a predicate on an object's ID and its value in that column.
+        ``sort`` names the order, with a leading "-" to reverse it. "" is the pool's default.
+        """
         self._viewer = viewer
         self._cache = cache
         self._pool = pool
@@ -167,7 +172,10 @@ class Selection:
         return await self._values(column, list(self._ids))
 
     def ids(self, group: str, offset: int, limit: int) -> list[int]:
-        """Return one page of IDs in sort order, from ``group``, or from all if it is empty."""
+        """Return up to ``limit`` IDs in sort order, after skipping ``offset``.
+
+        Only objects in ``group`` count, unless ``group`` is "".
+        """
         in_order = reversed if self._is_reversed else iter
         ids: Iterator[int] = in_order(self._order)
         if group:
@@ -262,7 +270,8 @@ class Selection:
             await pause()
 
     async def _next_groups(self, condition: str) -> dict[int, Any]:
-        """Return the group by ID of the first ``INDEXED`` visible objects that match the SQL.
+        """Map ID to group for the first ``INDEXED`` visible objects that match the SQL
+        ``condition``.
 
         The group is None for an object that the list leaves out.
         """

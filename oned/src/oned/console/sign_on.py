@@ -106,7 +106,8 @@ class SignOn:
     async def finish(self, request: web.BaseRequest) -> web.Response:
         """Verify the provider's answer, create or update the account, and log the user in.
 
-        A failed sign-on is audited, and raises ``Failure`` or ``Refusal``.
+        The response sets the session cookie, or asks for a second factor if one is needed. A failed
+        sign-on is audited, and raises ``Failure`` or ``Refusal``.
         """
         answer = await guards.read_json(request, _Answer)
         services = self._services

@@ -1,8 +1,9 @@
-"""Previews a form for its page, and carries it out exactly once.
+"""Previews a console *form*, a dialog that ends in an API call, and submits it exactly once.
 
-The page gives each submit an idempotency key, and sends it again until it has an answer. With the
-change, the leader stores a *receipt* that maps the key to the answer: see
-``oned.resources.accounts.receipts``.
+The browser gives each submit an idempotency key, and sends it again until it has an answer. With
+the change, the leader stores a *receipt* that maps the key to the answer: see
+``oned.resources.accounts.receipts``. An *inquiry* is a submit that only asks whether an earlier
+attempt took effect.
 """
 
 from __future__ import annotations
@@ -60,7 +61,11 @@ def _open(viewer: Viewer, filled: Filled) -> Form:
 
 
 async def describe(viewer: Viewer, filled: Filled) -> Json:
-    """Return a form's fields, and what would happen if it were submitted now."""
+    """Return a form's title and fields, and a preview of its submit: warning, notes and quota use.
+
+    If the submit would be refused, ``refusal`` has the reason, unless a required field that is
+    still empty may be the cause. Nothing is changed, but an authorization failure is audited.
+    """
     form = _open(viewer, filled)
     shown: Json = {"title": form.TITLE, "fields": [], "warning": "", "notes": [], "quotas": []}
     try:
@@ -88,7 +93,10 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
 
 
 def _is_premature(failure: Failure, refused: Refused, form: Form) -> bool:
-    """Whether a refusal may only be due to a field that the user has yet to fill in."""
+    """Return True if ``failure`` may be due only to a required field that is still empty.
+
+    ``refused`` is the same failure as the form explains it, with the field to blame, if known.
+    """
     fields = vars(form).get("asked", {})
     empty = {
         name
@@ -175,8 +183,9 @@ def _no_receipt() -> Failure:
 def _has_receipts(viewer: Viewer, submit: Submit, *, at_master: bool) -> bool:
     """Return True if this submit's call leaves a receipt, so that repeating it is safe.
 
-    It leaves none if the zone's level was too low, or if a slave zone passes it to the federation's
-    master.
+    It leaves none if the zone's feature level at the first attempt was too low for receipts. Nor
+    does it in a federation's slave zone, if ``at_master`` says that the method runs in the master
+    zone.
     """
     is_remote = at_master and viewer.services.membership.is_slave
     return submit.level >= receipts.RECEIPTS.level and not is_remote

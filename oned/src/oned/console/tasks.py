@@ -175,7 +175,10 @@ _HOST_STATUSES = {0: "Enable", 1: "Disable", 2: "Take offline"}
 
 
 def of_operation(name: str) -> str:
-    """Return the label for a VM action, an operation or a host's order, such as "Power off"."""
+    """Return the display label for an action or operation, such as "Power off" for "poweroff".
+
+    An unlisted name is capitalized, with spaces for its dashes and underscores.
+    """
     return _OPERATIONS.get(name) or name.replace("-", " ").replace("_", " ").capitalize()
 
 
