@@ -120,7 +120,10 @@ def store(space: Workspace) -> None:
 
 
 def device(items: Mapping[str, str]) -> Device:
-    """Describe the device of a PCI vector. Its IOMMU group comes with the host's first report."""
+    """Convert the items of a PCI attribute to an entry of a host's inventory.
+
+    Its IOMMU group is left empty, until the host's first monitoring report.
+    """
     vendor, product, kind = (items.get(key, "") for key in ("VENDOR", "DEVICE", "CLASS"))
     names = [items.get(f"{key}_NAME", "") for key in ("VENDOR", "DEVICE", "CLASS")]
     node = items.get("NUMA_NODE", "")
@@ -135,7 +138,10 @@ def device(items: Mapping[str, str]) -> Device:
 
 
 def _inventory(space: Workspace, host: Host, element: Element) -> None:
-    """Store the PCI devices and NUMA nodes in a host's XML, and report devices PCI_FILTER hides."""
+    """Write the PCI devices and NUMA nodes in a host's XML to the new database, if it has any.
+
+    Add a note to the import's report if PCI_FILTER would hide some devices from VMs.
+    """
     devices = [device(bodies.fields(it)) for it in element.iterfind("HOST_SHARE/PCI_DEVICES/PCI")]
     nodes = [_node(it) for it in element.iterfind("HOST_SHARE/NUMA_NODES/NODE")]
     if devices or nodes:

@@ -2,6 +2,8 @@
 
 A *holder* is the VM, virtual router or reservation that uses an address, encoded as one number. An
 address is identified by its *index* in an address range. Addresses on hold stay on hold.
+
+A *reservation* is a network that has taken addresses from a parent network.
 """
 
 from __future__ import annotations
@@ -32,9 +34,11 @@ class Leases:
         self._used: defaultdict[tuple[int, int], _Uses] = defaultdict(Counter)
 
     def take_over(self, network_id: int, items: Mapping[str, str]) -> None:
-        """Remember the leases that OpenNebula lists for an address range, to compare them later.
+        """Remember the leases that OpenNebula lists for an address range, to compare with the
+        rebuilt ones.
 
-        The range's ALLOCATED has pairs of numbers: an index, and a holder's type and ID.
+        ``items`` are the range's attributes. Its ALLOCATED has pairs of numbers: an index, and a
+        holder's type and ID.
         """
         numbers = map(int, items.get("ALLOCATED", "").split())
         listed = self._listed[network_id, int(items["AR_ID"])]

@@ -20,7 +20,8 @@ def convert(space: Workspace) -> None:
     def market(market: Marketplace, _element: Element) -> None:
         """Report a marketplace's limitations, and keep it in memory for storing later.
 
-        It is disabled if its driver is unsupported. Its secrets are encrypted if the key is known.
+        It is disabled if its driver is unsupported. Its secrets are encrypted if the import was
+        given the encryption key.
         """
         if not market.is_supported:
             problem = f"MARKET_MAD {market.market_mad} is not supported, so it is kept disabled"

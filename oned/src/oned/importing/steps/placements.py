@@ -1,4 +1,8 @@
-"""Creates an imported VM's *placement*: the row with its host, datastore, capacity and port."""
+"""Creates an imported VM's *placement*: the row with its host, datastore, capacity and port.
+
+``draft`` collects the rows that are written with the VM. ``uses`` collects the VM's claims on other
+objects.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +29,14 @@ _NO_HOST = -2
 
 
 def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
-    """Add a placement from the last history record to ``draft``, if the VM is deployed or stored.
+    """Add a placement from the VM's last history record to ``draft``, if the VM needs one.
 
-    A stopped or undeployed VM gets one without a host. On a host, also reserve its console port,
-    NUMA nodes and PCI devices, and record the placement in ``uses``. The VM is updated to match,
-    and becomes read-only if its host, datastore or drivers are unsupported.
+    A stopped or undeployed VM gets a placement without a host, and loses its console port. A VM on
+    a host also reserves its port, NUMA nodes and PCI devices, and its placement is recorded in
+    ``uses``. In both cases the VM is updated to match, and becomes read-only if its host, datastore
+    or drivers are unsupported.
+
+    In any state, the VM's PCI attributes are marked with the items that select their devices.
 
     Raises:
         ValueError: its host or system datastore does not exist.
@@ -100,9 +107,10 @@ def _take_port(space: Workspace, draft: Draft, vm: Vm) -> int:
 
 
 def _record_pci_selectors(vm: Vm) -> None:
-    """Record in each PCI vector which items its owner probably wrote to select the device.
+    """Add an item to each of the VM's PCI attributes that lists the keys which select its device.
 
-    OpenNebula does not record this.
+    OpenNebula does not record which keys the owner wrote. The guess is those of VENDOR, DEVICE and
+    CLASS that are set, or else SHORT_ADDRESS.
     """
     if devices := [dict(each) for each in vm.spec.vectors("PCI")]:
         for device in devices:

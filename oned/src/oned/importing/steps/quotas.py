@@ -44,7 +44,11 @@ def convert(space: Workspace) -> None:
 
 
 def _of_owner(space: Workspace, kind: Kind, holder: Holder, oid: int, usage: Usage) -> None:
-    """Write one user's or group's limits with the recounted ``usage``; report wrong counters."""
+    """Write the quota of the user or group ``oid``: its limits from the source, and ``usage``.
+
+    ``usage`` was counted from the imported objects. The import's report gets a note if the source's
+    counters differ. ``kind`` and ``holder`` select the tables of users or of groups.
+    """
     row = next(space.staging.rows(holder.table.name, oid), (oid, "<QUOTAS/>"))
     element = bodies.parse(row[1], "QUOTAS")
     limits = _limits(space, element, kind.root, oid).limits

@@ -60,7 +60,11 @@ def _floating(router: VirtualRouter, nic: dict[str, str], leases: Leases) -> dic
 
 
 def link(router: VirtualRouter, nics: list[dict[str, str]]) -> None:
-    """Copy the ID and VROUTER_* items of the matching router NIC into each of a VM's ``nics``."""
+    """Pair a router VM's ``nics`` with the router's own NICs on the same networks, in place.
+
+    Each paired NIC gets the VROUTER_* items and the ID of the router's NIC. A NIC without a
+    counterpart is unchanged.
+    """
     unused = router.nics
     for nic in nics:
         same = [

@@ -65,8 +65,8 @@ class VmConverter:
     def convert(self, batch: Sequence[VmRows], *, sees_ports: bool = False) -> list[Converted]:
         """Convert VMs, and return each one's SQL statements, problems and ``Uses``.
 
-        Nothing is written. The database is read only with ``sees_ports``, to find free console
-        ports.
+        Nothing is written. The new database is read only if ``sees_ports`` is set, to find free
+        console ports. Otherwise every port seems free.
 
         All VMs take each stage together, which keeps its code in the processor's caches. One by
         one, a VM of ``benchmarks.importing`` takes 30 % more CPU time.
@@ -129,9 +129,11 @@ class VmConverter:
             space.note(vm, problem, "Check that its backup datastore has room for full backups.")
 
     def _book_resources(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
-        """Record a VM's references, host, scheduled actions and quota usage.
+        """Record the images, leases, groups, host, scheduled actions and quota that a VM uses.
 
-        A read-only VM is kept from the scheduler: RESCHED is cleared, and PENDING becomes HOLD.
+        Rows go to ``draft`` and ``space``, and claims on other objects to ``uses``. The VM becomes
+        read-only if it needs something unsupported. A read-only VM is kept from the scheduler:
+        RESCHED is cleared, and PENDING becomes HOLD.
         """
         state = vm.lifecycle_state
         References(space, draft, vm, uses).add(self._leases, self._files)

@@ -34,7 +34,8 @@ def read(space: Workspace) -> None:
 def _datastore(space: Workspace, datastore: Datastore) -> None:
     """Validate and normalize a datastore, report any manual steps, and keep it in memory.
 
-    Its S3 keys are encrypted if the key is known. An unsupported system datastore is disabled.
+    Its S3 credentials are encrypted if the import was given the encryption key. An unsupported
+    system datastore is disabled.
     """
     hosts.join_clusters(space, datastore)
     with space.checking(datastore, _MOVE):
@@ -92,7 +93,8 @@ def _add_modtime(element: Element) -> None:
 def _image(space: Workspace, image: Image) -> None:
     """Validate and normalize an image, count its quota usage, and keep it in memory.
 
-    A transient state becomes ERROR. Raise ``ValueError`` if its datastore does not exist.
+    An image in a transient state becomes ERROR and read-only. Records of clones in progress are
+    cleared. Raise ``ValueError`` if its datastore does not exist.
     """
     datastore = space.held(Datastore).get(image.datastore_id)
     if datastore is None:

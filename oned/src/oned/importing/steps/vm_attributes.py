@@ -53,8 +53,8 @@ class Fault(NamedTuple):
 def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
     """Rewrite a VM's TEMPLATE in canonical form, and return its faults.
 
-    The original spelling of changed vectors is recorded in the VM. ``secrets`` names the encrypted
-    attributes.
+    CONTEXT, CPU and MEMORY are checked, but not rewritten. The original spelling of changed vectors
+    is recorded in the VM. ``secrets`` names the encrypted attributes.
     """
     spec = vm.spec
     faults = list[Fault]()
@@ -79,9 +79,11 @@ def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
 
 
 def template_faults(template: Template, *, vectors: bool = True) -> Iterator[str]:
-    """Yield a message for each unsupported attribute in a template as its user wrote it.
+    """Yield the message of each fault in a template as its user wrote it.
 
-    Items with ``$`` variables are skipped. Without ``vectors``, DISK, NIC and the like are too.
+    Vectors such as DISK and NIC are checked only if ``vectors`` is set, and without their items
+    that contain ``$``. The plain attributes in ``attributes.SINGLES``, such as CPU and MEMORY, are
+    not checked.
     """
     for name in template.names():
         if name in attributes.VECTORS:
@@ -96,7 +98,12 @@ def template_faults(template: Template, *, vectors: bool = True) -> Iterator[str
 
 
 def _changes(name: str, vector: Mapping[str, str], faults: list[Fault]) -> dict[str, str]:
-    """Return the canonical form of a vector's non-canonical or empty items; extend ``faults``."""
+    """Validate the items of a vector called ``name``, such as DISK, and append their faults to
+    ``faults``.
+
+    Return the canonical value of each item that needs rewriting, by key; "" for an empty item.
+    Unknown items, and those that OpenNebula has set itself, are skipped.
+    """
     changes = {}
     for key in sorted(_CHECKED[name].intersection(vector)):
         text, fault = _check_item(name, key, original := vector[key])

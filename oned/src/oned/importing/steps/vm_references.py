@@ -1,6 +1,9 @@
 """Records the images, leases, security groups, router and VM group that an imported VM uses.
 
 A VM that needs a read-only (unsupported) image, network or security group becomes read-only too.
+
+Rows go to a ``Draft``, which is written with the VM. Claims on other objects go to ``Uses``, which
+the caller applies afterwards.
 """
 
 from __future__ import annotations
@@ -127,10 +130,11 @@ class References:
                 self._draft.put(PORTS, interfaces.port(router.oid, nic, vm.oid))
 
     def _nics(self, vm: Vm, leases: Leases) -> None:
-        """Record the leases of the VM's NICs and aliases, and report those whose range is gone.
+        """Record the leases of the VM's NICs and aliases, and report those whose address range is
+        gone.
 
-        The VM becomes read-only if a NIC has an unsupported driver, or no network and is not
-        automatic.
+        The VM becomes read-only if a NIC has an unsupported driver or network. So it does if a NIC
+        has no network, unless its NETWORK_MODE is auto.
         """
         space = self._space
         for nic in nics.unconnected(vm):
@@ -166,7 +170,10 @@ class References:
                 bodies.replace(vm.spec, "NIC", vm_nics)
 
     def _own_limits(self, vm: Vm) -> None:
-        """Mark the bandwidth limits that differ from the network's, so that updates keep them."""
+        """Mark each NIC's bandwidth limits that differ from its network's as the NIC's own.
+
+        A later update of the network then does not overwrite them. A read-only VM is skipped.
+        """
         vm_nics = [dict(each) for each in vm.spec.vectors("NIC")]
         for nic in (
             candidate
