@@ -68,12 +68,18 @@ class Admission:
         return recognition.prove(self.keys, sender=self._name, receiver=name)
 
     def is_listed(self, name: str) -> bool:
-        """Whether the configuration lists the name, or is still empty."""
+        """Return True if the Raft configuration has a member called ``name``, or has no members
+        yet.
+        """
         configuration = self._replica.core.configuration
         return not configuration.members or configuration.named(name) is not None
 
     def admits(self, link: Link) -> bool:
-        """Whether the peer at ``link`` is a listed member or has proved its membership."""
+        """Return True if the peer at ``link`` is a listed member or has proved its membership.
+
+        A server without a member list admits every peer. A removed server whose name a newer member
+        has taken is refused.
+        """
         if self.is_listed(link.name):
             return not self.is_predecessor(link)
         proofs = () if link.hello is None else link.hello.proofs
@@ -81,11 +87,14 @@ class Admission:
         return recognition.is_member(self.keys, proofs, sender=link.name, receiver=receiver)
 
     def is_predecessor(self, link: Link) -> bool:
-        """Whether the peer is a removed server whose name a newer member has taken.
+        """Return True if the peer is a removed server whose name a newer member has taken.
 
-        The leader would mistake it for that member with another disk, and demote the member. IDs
-        only grow within a history. The process at the member's address is the member, so a
-        server that is added again with its old disk is still adopted.
+        Such a peer has connected to us with data of this zone's history, and a lower server ID than
+        the member's: IDs only grow within a history. The leader would mistake it for that member
+        with another database, and demote the member.
+
+        Outgoing connections are exempt, because the process at the member's address is the member.
+        So a server that is added again with its old database is still accepted.
         """
         hello = link.hello
         member = self._replica.core.configuration.named(link.name)

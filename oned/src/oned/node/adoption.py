@@ -128,10 +128,12 @@ class Adoption:
         self._replace(ForeignDatabase(f"the data is not that of the zone which {link.name} leads"))
 
     def _may_join(self, link: Link, own: str, others: str) -> bool:
-        """Return True if this server may give up its history ``own`` for the leader's ``others``.
+        """Return True if this server may discard its data to join the leader at ``link``.
 
-        It may if the leader's descends from its own. If neither descends from the other, the leader
-        must be a voter in this server's configuration, or this server must not be one.
+        ``own`` is this server's history, and ``others`` is the leader's. The result is True if the
+        leader's history descends from ``own``, and False in the reverse case. For unrelated
+        histories, it is True if this server's configuration lists the leader as a voter, or does
+        not list this server as one.
         """
         if zone_history.is_older(own, than=others):
             return True

@@ -223,8 +223,9 @@ async def _wait_for_reply(
 ) -> None:
     """Wait until a call's reply arrives, its connection closes, or ``seconds`` have passed.
 
-    Once the peer is replaced, also return if the request is unsent, or if the peer's kernel stops
-    acknowledging probes. A former leader that is alive still answers the calls that it has.
+    ``is_replaced`` returns True once another server has taken over the peer's role. From then on,
+    the wait also ends if the request is not fully sent, or the peer's machine stops acknowledging
+    TCP packets. A former leader that is alive still answers the calls that it has.
     """
     now = asyncio.get_running_loop().time
     deadline = now() + seconds

@@ -7,6 +7,10 @@ one server at a time. If no majority agrees, all servers keep running and report
 
 Only peers that announce ``digests`` in their handshake are asked. Others would close the
 connection.
+
+A *range* is a span of keys in one table. A *verdict* is the leader's message with the *mismatch
+report*, a text that each server keeps in ``disagreement``. It may also name a server that must
+replace its database.
 """
 
 from __future__ import annotations
@@ -278,7 +282,12 @@ class CorruptionCheck:
         return self._replica.core.is_leading and self._replica.core.serving
 
     def _proceed(self, which: Range) -> None:
-        """Advance to the next range. After a full pass without mismatches, clear the report."""
+        """Record that the range ``which`` is compared, so that the next comparison takes the
+        following one.
+
+        After the last range of all tables, clear the mismatch report on all servers if this pass
+        found no mismatch.
+        """
         self._range, self._ranges = which, self._ranges + 1
         if which.is_last:
             self._ranges_before = self._ranges
@@ -338,10 +347,11 @@ class CorruptionCheck:
         return None
 
     def _act_on_mismatch(self, which: Range, index: Index, judgement: Judgement) -> None:
-        """Report a mismatch, and have one database replaced that differs from the majority.
+        """Report a confirmed mismatch, and have at most one server replace its database.
 
-        The leader's own comes first. A follower's is replaced only while all members are voters. If
-        no majority agrees, nothing is replaced.
+        If no majority agrees, none is replaced. If this leader differs from the majority, it
+        replaces its own. Otherwise one differing follower is told to, but only while all members
+        are voters.
         """
         core = self._replica.core
         where = f"table {which.table} at log entry {index}"

@@ -102,9 +102,10 @@ class DiskWatch(Probe[float]):
             )
 
     def deadline(self, now: float) -> float:
-        """Return the time at which the current wait exceeds ``PATIENCE_SECONDS`` per sync.
+        """Return when the current wait must be checked for being stuck.
 
-        Return ``NEVER`` if there is no wait, or that time has passed.
+        That is its start, plus ``PATIENCE_SECONDS`` for each sync that it includes. Return
+        ``NEVER`` if there is no wait, or that time has passed.
         """
         wait = self._status.wait
         due = NEVER if wait is None else wait.began + wait.syncs * stalls.PATIENCE_SECONDS
@@ -138,10 +139,11 @@ class DiskWatch(Probe[float]):
             )
 
     def _set_expectation(self, now: float, *, waited: float) -> None:
-        """Set ``core.sync_seconds`` to the sync time of the fastest majority with this server.
+        """Set ``core.sync_seconds`` to the time in which a majority, including this server, can
+        sync.
 
-        This server counts with the seconds ``waited`` so far, or with its last sync if that was
-        recent and longer.
+        This server's own time is ``waited``, the seconds of its current wait, or the duration of
+        its last sync if that was recent and longer.
         """
         core = self._replica.core
         status = self._status

@@ -1,4 +1,8 @@
-"""Drives ``raft``: feeds it time, messages and proposals, and carries out its output."""
+"""Drives ``raft``: feeds it time, messages and proposals, and carries out its output.
+
+The *core* is that Raft state machine, which does no I/O. A *step* is one iteration of this work,
+and a *write* is one database transaction that the core asks for.
+"""
 
 from __future__ import annotations
 
@@ -106,10 +110,12 @@ class Driver:
             self._write(now)
 
     def _reconcile(self, now: float) -> None:
-        """Run the periodic checks of this server's peer connections and of its removal.
+        """Run periodic housekeeping: check whether this server was removed, and update its peer
+        connections.
 
-        A leader also starts any due change of members, member key or zone level, corruption check
-        or snapshot stream. All of these start from the current state, so a step may skip them.
+        A leader also starts whichever of these is due: a membership change, the creation of the
+        members' shared secret, an upgrade of the stored formats, a corruption check, and snapshot
+        transfers. All of them start from the current state, so a step may skip them.
         """
         core = self._replica.core
         self._next_reconcile = now + RECONCILE_SECONDS

@@ -44,6 +44,9 @@ class Exports:
     def __init__(
         self, database: Path, directory: Path, export: Exporter, kind: str = "outgoing"
     ) -> None:
+        """Set up snapshots of ``database``, and delete leftover files named ``kind-*`` in
+        ``directory``.
+        """
         self._database = database
         self._directory = directory
         self._export = export
@@ -72,9 +75,11 @@ class Exports:
         return path, export
 
     async def _take_current(self, oldest: Index) -> tuple[Path, Export]:
-        """Wait for the running export, and return its file, whatever its index.
+        """Return the path and metadata of a snapshot file, and count the caller as one of its
+        users.
 
-        If none runs, return the current file if it has reached index ``oldest``, or else a new one.
+        If an export is running, wait for it and use its file, whatever its log index. Otherwise
+        reuse the current file if its index is at least ``oldest``, or export a new one.
         """
         file = self._file
         if file is None or not self._fits(file, oldest):
