@@ -1,7 +1,9 @@
-"""Has the master run a slave's shared writes, and answers once the slave has their result.
+"""Forwards a slave zone's writes of shared rows, such as users, to the federation's master.
 
-A call is sent again only if the reply says that it did not run. If the master cannot take a call
-that only revokes, this zone stores it as a denial.
+The client gets its answer once the change has been replicated back. A call is sent again only if
+the reply says that it did not run. If the master cannot take a call that only revokes access, this
+zone stores it as a *denial*, which takes effect here and is delivered later. An *epoch* names the
+current master.
 """
 
 from __future__ import annotations
@@ -45,12 +47,14 @@ CONTACT_SECONDS = 1.0
 """How long a call waits for the slave to reach the master and catch up."""
 
 ANSWER_SECONDS = 6.0
+"""How long a call waits for the master's answer."""
 COPY_SECONDS = 2.0
-"""How long it waits for the master's answer, and then for its change to arrive."""
+"""How long a call then waits for the master's change to be replicated here."""
 
 CALLS_MAX = 64
+"""The most calls that are forwarded concurrently."""
 CALLS_EACH = 16
-"""Calls under way, in total and for one user who is not an administrator."""
+"""The same limit for one user who is not an administrator."""
 
 _ATTEMPTS = 3
 _LATE = "The master zone has made the change, but this zone does not show it yet."
@@ -59,7 +63,10 @@ _HOLD_SECONDS_MAX = 5.0
 
 
 class _MasterDisabled(Failure):
-    """Its text differs from the one by which clients recognize that their own zone is disabled."""
+    """The master zone is disabled.
+
+    The text differs from the one by which clients recognize that their own zone is disabled.
+    """
 
     def __init__(self, epoch: Epoch) -> None:
         zone = epoch.master.zone_id
@@ -84,19 +91,26 @@ class Forwarding:
     async def forward(
         self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
     ) -> bytes | None:
-        """Return the master's response, or None if this zone is to run the call.
+        """Have the master run a call, and return the response; None if it must run here.
+
+        A call that only revokes access may be stored as a denial instead.
 
         Raises:
             Failure: the call failed. Its kind says whether it may have run.
             NotLeader: it was not sent.
         """
         is_denial = denials.is_denial(method.name, arguments)
-        return await (self._revoke if is_denial else self._forward)(method, arguments, authenticate)
+        forward = self._revoke if is_denial else self._forward
+        return await forward(method, arguments, authenticate)
 
     async def _revoke(
         self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
     ) -> bytes | None:
-        """Forward a call, and store it as a denial unless this zone then has its effect."""
+        """Forward a call that revokes access. Return the response, or None if it must run here.
+
+        The call is stored as a denial, where possible, if the master is unavailable, disabled or
+        recovering, or if its change is slow to arrive. Any other refusal is raised.
+        """
         changes = self._peers.changes
         # With one stamp for both ways, the master recognizes a denial that it has carried out.
         stamp = changes.read(revocations.new_stamp)
@@ -125,6 +139,7 @@ class Forwarding:
         return response
 
     def _may_deny(self) -> bool:
+        """Return True if this zone is active, and all servers and zones support denials."""
         services = self._services
         is_active = services.phase is activation.Phase.ACTIVE
         return is_active and revocations.are_recorded(services.database.reader)
@@ -136,6 +151,11 @@ class Forwarding:
         authenticate: Callable[[], Caller],
         stamp: str = "",
     ) -> bytes | None:
+        """Send a call to the master and return its response, or None if this zone is no slave.
+
+        It retries if the master has changed, and raises the master's ``Failure``. A revocation's
+        unique ``stamp`` is sent in place of the result of ``method.prepare``.
+        """
         for _ in range(_ATTEMPTS):
             await self._wait_for_handover()
             if not self._services.membership.is_slave:
@@ -163,6 +183,7 @@ class Forwarding:
         raise transient("Nothing was changed: the master's role is moving, try again")
 
     async def _wait_for_handover(self) -> None:
+        """Wait up to ``_HOLD_SECONDS_MAX`` while this master recovers or transfers its role."""
         services = self._services
         now = self._services.sources.now
         deadline = now() + _HOLD_SECONDS_MAX
@@ -178,6 +199,10 @@ class Forwarding:
 
     @asynccontextmanager
     async def _place(self, caller: Caller) -> AsyncIterator[None]:
+        """Hold one of the limited slots for forwarded calls during the block.
+
+        Raises a transient ``Failure`` if none is free within ``ANSWER_SECONDS``.
+        """
         async with AsyncExitStack() as stack:
             try:
                 async with asyncio.timeout(ANSWER_SECONDS):
@@ -191,7 +216,14 @@ class Forwarding:
             yield
 
     async def _contact(self, method: Method) -> Epoch | None:
-        """Wait until this zone is in step, so that a revoked password or token is refused here."""
+        """Wait until this slave has caught up, and return the epoch; None if it is no slave.
+
+        Catching up first ensures that a revoked password or token is refused here.
+
+        Raises:
+            Failure: the zone is inactive or disabled, or has not caught up in time.
+            NotLeader: this server no longer leads.
+        """
         services = self._services
         slave = self._slave
         activation.require_active(services.database.reader)
@@ -220,7 +252,11 @@ class Forwarding:
         raise _unavailable(epoch, slave.error or reason)
 
     async def _deliver_denials(self, epoch: Epoch, method: Method, arguments: list[Any]) -> None:
-        """Keep the order of a denial and a later call that gives the user access again."""
+        """Deliver a user's pending denials if this call would give that user access again.
+
+        Otherwise a late denial would undo the call. Raises a transient ``Failure`` if they cannot
+        be delivered.
+        """
         uid = denials.overtaken_by(self._services.database.reader, method.name, arguments)
         try:
             if uid is not None:
@@ -231,12 +267,16 @@ class Forwarding:
     async def _prepare(
         self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
     ) -> str:
-        """Run the method's checks of this zone's objects, and return their answer."""
+        """Run ``method.prepare`` on this zone's objects, and return its result for the master.
+
+        Returns "" if the method has no such step.
+        """
         if (prepare := method.prepare) is None:
             return ""
         answers = []
 
         def handler(call: Call, *parsed: object) -> str:
+            """Run the preparation, and append its result to ``answers``."""
             answers.append(str(prepare(call, *parsed)))
             return ""
 
@@ -247,8 +287,14 @@ class Forwarding:
     async def _send(
         self, epoch: Epoch, method: Method, arguments: list[Any], caller: Caller, prepared: str
     ) -> Reply:
+        """Send a call to the master once, with its secrets decrypted, and return the reply.
+
+        Without a reply, it raises a ``Failure`` whose kind says whether the call may have run.
+        """
         texts = [
-            it for it, its in zip(arguments, method.parameters, strict=True) if its.is_template
+            argument
+            for argument, parameter in zip(arguments, method.parameters, strict=True)
+            if parameter.is_template
         ]
         request = Forward(
             epoch=epoch,
@@ -266,10 +312,17 @@ class Forwarding:
             raise _unavailable(epoch, str(error)) from None
 
     async def _answer(self, done: Done) -> bytes:
+        """Wait until the master's change is replicated here, and return the master's response.
+
+        After ``COPY_SECONDS``, the response is returned with a warning.
+        """
         database = self._services.database
 
         def is_shown() -> bool:
-            """A snapshot begins at the master's last record, but without its rows."""
+            """Return True if this zone has the master's change, and is not copying a snapshot.
+
+            During a snapshot, the sequence number is ahead of the rows.
+            """
             is_copying = log.replica(database.reader).scan is not None
             return not is_copying and status.sequence(database.reader) >= done.head
 
@@ -284,6 +337,7 @@ def _reason_code(reply: Failed) -> str:
 
 
 def _unavailable(epoch: Epoch, reason: str) -> Failure:
+    """Build the transient failure for a call that did not run for lack of the master."""
     return transient(
         f"Nothing was changed: this call needs the master of the federation, zone"
         f" {epoch.master.zone_id}, which is unavailable: {reason}"

@@ -1,4 +1,9 @@
-"""Answers the requests of other zones. A zone that is not the master only tells its epoch."""
+"""Answers the requests of the other zones in a federation.
+
+An *epoch* is a period in which one zone is the master. A zone that is not the master of a request's
+epoch replies with its own epoch. A *pull* asks for the log records after a slave's *cursor*, and
+with a *scan* position also for pages of a snapshot.
+"""
 
 from __future__ import annotations
 
@@ -66,11 +71,11 @@ WAIT_SECONDS = 3.0
 """How long a pull waits for a record."""
 
 HOLD_SECONDS = 1.0
-"""How long shared writes wait after a successor's pull, so that it can catch up."""
+"""How long shared writes wait after a pull that asks for the master's role, so it can catch up."""
 
 _INTERNAL = {
-    it.name: it
-    for it in (
+    method.name: method
+    for method in (
         directory_users.SYNCHRONIZE,
         provider_users.SYNCHRONIZE,
         jobs.REPORT,
@@ -81,17 +86,17 @@ _INTERNAL = {
 
 
 class Heard(Struct, frozen=True):
-    """A slave's last pull: when it came, and the record that it had."""
+    """A slave's last pull: its time, and the sequence number of the slave's last record."""
 
     at: float
     sequence: int
 
 
 class Master:
-    """The handler of one server.
+    """Handles the requests of other zones on one server, whatever this zone's role is.
 
     Attributes:
-        slaves: by zone ID.
+        slaves: the last pull of each slave, by zone ID.
         held_until: shared writes wait until then, on the monotonic clock.
     """
 
@@ -105,10 +110,13 @@ class Master:
 
     @cached_property
     def _registry(self) -> Registry:
+        """The registry of all API methods."""
         return all_methods()
 
     async def handle(self, zone_id: int, request: Request) -> Reply:
-        """Answer the zone that the port has authenticated.
+        """Run a request of the authenticated zone ``zone_id``, and return the reply.
+
+        Expected errors are returned as ``Failed``.
 
         Raises:
             LinkError: this server does not lead, and has done nothing.
@@ -137,6 +145,11 @@ class Master:
         )
 
     async def _answer(self, zone_id: int, request: Request) -> Reply:
+        """Adopt a request's newer epoch, keys and expulsions, then run it and return the reply.
+
+        A probe, or a request for which this zone is not the master, gets ``OtherEpoch``. But a
+        slave answers the survey of its recovering master. Errors are raised.
+        """
         database = self._services.database
         if not database.leads():
             raise NotLeader("this server does not lead")
@@ -184,7 +197,11 @@ class Master:
         return Done(epoch=epoch)
 
     async def _take_note(self, zone_id: int, request: Request) -> None:
-        """Do what may change this zone's role before the request is answered."""
+        """Apply those effects of a request that precede the reply, and may change our role.
+
+        A pull may transfer the master's role or wait for records. A probe updates its sender's
+        addresses. If our own master says that it has left, this zone promotes itself.
+        """
         if isinstance(request, Pull) and self._is_master(request):
             await self._prepare(zone_id, request)
         elif isinstance(request, Probe) and request.addresses:
@@ -196,23 +213,28 @@ class Master:
             await self._changes.decide(promotion.promote, force=True)
 
     def _epoch_for(self, zone_id: int) -> Epoch:
-        """Return this zone's epoch, if it may tell that zone."""
+        """Return our epoch. Raise ``Failure`` if we are inactive, or ``zone_id`` is no member."""
         services = self._services
         if services.phase is not activation.Phase.ACTIVE:
             raise action_error(f"zone {services.zone_id} is not active")
         epoch = services.membership.epoch
-        if epoch is None or all(each.zone_id != zone_id for each in self._peers.others()):
+        if epoch is None or all(zone.zone_id != zone_id for zone in self._peers.others()):
             raise action_error(
                 f"zone {zone_id} is not in a federation with zone {services.zone_id}"
             )
         return epoch
 
     def _is_master(self, request: Request) -> bool:
+        """Return True if this zone is the master, in the epoch that the request names."""
         own = self._services.membership
         return own.role is Role.MASTER and own.epoch == request.epoch
 
     async def _prepare(self, zone_id: int, asked: Pull) -> None:
-        """Hand over to a slave that is ready, or wait until there is news for it."""
+        """Record a pulling slave's position and level, and skip the account IDs that it uses.
+
+        If the slave asks for the master's role, transfer it once the slave has caught up, and hold
+        shared writes briefly. Otherwise a long poll waits up to ``WAIT_SECONDS`` for a new record.
+        """
         services = self._services
         now = services.sources.now()
         self.slaves[zone_id] = Heard(now, asked.cursor.sequence if asked.cursor else -1)
@@ -227,6 +249,7 @@ class Master:
         elif asked.may_wait and asked.scan is None:
 
             def has_news() -> bool:
+                """Return True if the log differs from the slave's cursor, or our role has ended."""
                 is_current = services.database.leads() and self._is_master(asked)
                 return not is_current or log.head(services.database.reader) != asked.cursor
 
@@ -235,12 +258,16 @@ class Master:
                 raise NotLeader("leadership was lost while the pull waited")
 
     async def _pull(self, asked: Pull) -> Reply:
+        """Return the records and snapshot pages for a pull, or ``UnknownCursor``."""
         if asked.scan is None:
             return self._changes.read(serving.batch, asked)
         replies: list[Reply] = []
 
         def snapshot(call: Call) -> None:
-            """A decision, because that waits until no shared change is in flight."""
+            """Append the reply with the snapshot's pages to ``replies``, if still the master.
+
+            It runs as a transaction, because that waits until no shared change is in flight.
+            """
             if not self._is_master(asked):
                 raise transient("the master's role has moved", Code.ACTION)
             replies.append(serving.batch(call, asked))
@@ -249,6 +276,7 @@ class Master:
         return replies[-1]
 
     async def _run(self, zone_id: int, request: Forward) -> Done:
+        """Run an API call that a slave has forwarded, and return its response and log position."""
         services = self._services
         method = self._method(request.method)
         services.check_level(method)
@@ -261,6 +289,10 @@ class Master:
                 arguments[position] = reseal(arguments[position])
 
         def authenticate() -> Caller:
+            """Return the caller with its current groups, or ``SERVER`` for an internal method.
+
+            Raises ``Failure`` if the user no longer has access.
+            """
             if method.name in _INTERNAL:
                 return SERVER
             return serving.caller_now(services.database.reader, request.caller, zone_id)
@@ -274,6 +306,7 @@ class Master:
         )
 
     def _method(self, name: str) -> Method:
+        """Return the method ``name``, or raise ``Failure`` if slaves may not forward it."""
         method = _INTERNAL.get(name) or self._registry.get(name)
         if not method.at_master:
             raise action_error(f"{name} runs in the caller's own zone")
