@@ -20,10 +20,13 @@ class Awareness:
         """The zones that know a member's certificate."""
 
     def note(self, zone_id: int, known: Successions, informed: Iterable[int]) -> None:
-        """Record which members' certificates the zone ``zone_id`` has, from its successions.
+        """Record which members' current certificates the zone ``zone_id`` knows.
 
-        ``informed`` lists further zones that it says have our certificate. They count only if it
-        has that certificate itself.
+        Args:
+            zone_id: the zone that has reported.
+            known: all the successions that the reporting zone has.
+            informed: further zones that, by its report, know our current certificate. They are
+                recorded only if ``known`` includes that certificate.
         """
         certificates = {succession.certificate for succession in known}
         before = self._informed

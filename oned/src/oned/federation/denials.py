@@ -38,10 +38,11 @@ class Denials:
         return uid if uid is not None and denials.is_settled(reader) else None
 
     async def deliver(self, uid: int) -> None:
-        """Have the master apply a user's denials, and delete them once their effect is here.
+        """Have the master apply a user's denials, and delete them once the change is replicated
+        here.
 
         Raises:
-            LinkError, Failure, ProposalError: some are left. Retrying is safe.
+            LinkError, Failure, ProposalError: some denials are still stored. Retrying is safe.
         """
         database = self._services.database
         changes = self._peers.changes

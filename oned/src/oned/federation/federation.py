@@ -107,7 +107,8 @@ class Federation:
     async def handle(self, zone_id: int, request: Request) -> Reply:
         """Run a request of the authenticated zone ``zone_id``, and return the reply.
 
-        See ``Master.handle``.
+        Expected errors are returned as a ``Failed`` reply. Raises ``LinkError`` if this server is
+        not its zone's leader.
         """
         return await self._master.handle(zone_id, request)
 
@@ -209,8 +210,9 @@ class Federation:
     async def _probe_all(self, epoch: Epoch) -> None:
         """Probe all other zones every ``PROBE_SECONDS``, until cancelled.
 
-        A slave that is up to date skips this, unless it has new addresses or a new key to announce.
-        The master also stores new certificates, expulsions, its level and its addresses.
+        A slave that has caught up with its master sends no probes, unless it has new addresses or a
+        new key to announce. In each round, the master also stores new certificates, expulsions, its
+        supported protocol version and its addresses.
         """
         while True:
             services = self._services
@@ -251,9 +253,10 @@ class Federation:
         return self._services.membership.writes_shared or self._slave.is_in_step
 
     async def _follow_jobs(self) -> None:
-        """Keep the host orders for marketplace apps in line with their jobs, until cancelled.
+        """Update the hosts' work orders whenever a marketplace app's job changes, until cancelled.
 
-        This works without the master.
+        A job is a transfer or deletion of an app's image, which a host of this zone carries out.
+        This works while the master is unreachable.
         """
         changes = self._changes
         while await self._peers.wait_until(
@@ -263,7 +266,11 @@ class Federation:
                 await changes.decide(jobs.follow, oid)
 
     async def _report_jobs(self) -> None:
-        """Commit the results of marketplace apps' jobs through the master, until cancelled."""
+        """Report finished transfers and deletions of marketplace apps to the master, until
+        cancelled.
+
+        Each report is a shared write, so it waits until such writes are possible.
+        """
         changes = self._changes
         while await self._peers.wait_until(
             lambda: self._can_write() and changes.read(jobs.next_report), None

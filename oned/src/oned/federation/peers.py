@@ -91,7 +91,11 @@ class Peers:
         return reply
 
     async def _send(self, zone: MemberZone, request: Request) -> Reply:
-        """Return a zone's reply. If it refuses, exchange successions, and retry if it sent any."""
+        """Send a request to ``zone``, and return the reply.
+
+        If the zone refuses, the two zones exchange their successions. The request is then sent once
+        more if any successions were received; otherwise ``Untrusted`` is raised.
+        """
         try:
             return await self._connect(self._located(zone)).call(request)
         except Untrusted:
@@ -123,9 +127,11 @@ class Peers:
         return any(answers)
 
     async def learn(self, heard: Successions, *, is_from_member: bool) -> None:
-        """Store the new and valid ones of the received successions. See ``keys.learn``.
+        """Store the successions in ``heard`` that extend a member's chain of certificates.
 
-        Logs an error if they show that another copy of this zone has replaced it.
+        A predecessor of a known certificate is accepted only with ``is_from_member``, which says
+        that the sender is authenticated. Logs an error if another copy of this zone turns out to
+        have replaced it. Raises ``Failure`` if such a succession is forged.
         """
         if not set(heard) <= set((before := self.services.membership).successions):
             await self.changes.decide(keys.learn, heard, is_from_member=is_from_member)
@@ -135,9 +141,10 @@ class Peers:
     async def hear_keys(
         self, zone_id: int, heard: Successions, informed: Sequence[int] = ()
     ) -> None:
-        """Store a member's successions, and record which certificates that member has.
+        """Store the successions that the member ``zone_id`` sent, and record that it knows them.
 
-        ``informed`` lists the zones that it says have our current certificate.
+        ``informed`` lists further zones that, by that member's report, know our current
+        certificate.
         """
         self.awareness.note(zone_id, heard, informed)
         await self.learn(heard, is_from_member=True)
@@ -182,10 +189,12 @@ class Peers:
         return [zone for zone in members if zone.zone_id != self.services.zone_id]
 
     async def observe(self, heard: Epoch, expelled: Sequence[str] = ()) -> None:
-        """Store the expulsions that another zone reports, and its epoch if that outranks ours.
+        """Adopt the epoch and the list of expelled zones that another zone has reported.
 
-        This can change the zone's role: see ``promotion.observe``. A recovering master ignores
-        both.
+        The epoch ``heard`` is adopted if it outranks ours, or if our master was expelled. That can
+        make this zone a slave or the master. A master that is still recovering from a restore
+        changes nothing. Raises ``Failure`` for an unacceptable epoch, such as one of another
+        federation.
         """
         own = self.services.membership
         if own.recovery:  # It asks all zones first, so that no expelled zone's epoch wins.

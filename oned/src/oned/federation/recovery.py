@@ -70,9 +70,10 @@ class Surveyor:
             await asyncio.sleep(PAUSE_SECONDS if reason else 0)
 
     async def _round(self) -> str:
-        """Survey the zones and take one step. Return why the recovery is blocked, or "".
+        """Survey the zones, and advance the recovery. Return why it is blocked, or "".
 
-        The step follows another master, copies newer rows, or ends the recovery.
+        Depending on the survey, this zone becomes the slave of another master, copies newer rows
+        from the source, or ends the recovery.
         """
         own = self._services.membership
         survey = await self._survey()
@@ -142,10 +143,11 @@ class Surveyor:
             return error
 
     async def _with_rows(self, found: Findings) -> Findings:
-        """Return the findings with ``rows``, those in which the source differs from this zone.
+        """Return ``found`` completed with the rows in which the source differs from this zone.
 
-        ``alone`` is set to the rows that grant rights and that no other slave confirms. The last
-        survey's rows are reused if no version has changed.
+        They are fetched into the field ``rows``. The field ``alone`` identifies those that grant
+        rights and that no second slave confirms. The last survey's rows are reused if no zone's
+        answer has changed. Without a source, nothing is fetched.
         """
         if (last := self.findings) and (last.own, last.answers) == (found.own, found.answers):
             return replace(found, rows=last.rows, alone=last.alone)

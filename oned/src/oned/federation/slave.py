@@ -51,7 +51,10 @@ class Slave:
         self._has_caught_up = self._is_needed = False
 
     def reset(self) -> None:
-        """Forget the connection. The role, the master or the leader has changed."""
+        """Clear the last error and contact, and mark this zone as not caught up with the master.
+
+        Call it when the zone's role, its master or its leader has changed.
+        """
         self.error = ""
         self._has_caught_up = False
         self.master_head = self.heard_at = None
@@ -64,7 +67,9 @@ class Slave:
         return self._services.sources.now() - self.heard_at < _SILENCE_SECONDS
 
     def hurry(self) -> None:
-        """End the pause after a failure, because a call waits."""
+        """Cut the backoff after a failed pull short, because an API call is waiting for the
+        master.
+        """
         self._is_needed = True
         self._peers.wake()
 

@@ -1,4 +1,7 @@
-"""Gives the federation the ENDPOINT of a promoted standby."""
+"""Publishes a zone's new API URL, its ENDPOINT, to the federation after a failover.
+
+The URL changes when the zone's standby, its copy at another site, is promoted.
+"""
 
 from __future__ import annotations
 

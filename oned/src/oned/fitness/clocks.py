@@ -183,10 +183,16 @@ class ZoneClock:
     def _should_adopt(self, theirs: Belief, error: float) -> bool:
         """Return True if this server should replace its belief with a voter's, ``theirs``.
 
-        A new server's belief never wins, and a new or non-voting server adopts any other. Otherwise
-        the belief with more calls of ``accept`` wins, and then the one that has run longer with a
-        majority: a server that was away cannot tell a leap from its own absence. Among equals a
-        clearly earlier time wins, since it deletes less.
+        The first of these rules that applies decides:
+
+        1. The belief of a new server is never adopted.
+        2. A new or non-voting server adopts the other belief.
+        3. The belief that has seen more runs of ``onezone clock-accept`` wins.
+        4. The belief that has run clearly longer in contact with a majority wins: a server that was
+        away cannot tell a leap from its own absence.
+        5. A clearly earlier time wins, since it deletes less.
+
+        ``error``, the uncertainty of ``theirs`` in seconds, widens the margins of rules 4 and 5.
         """
         ours = self._belief
         if not theirs.age:
@@ -306,10 +312,11 @@ class ZoneClock:
         return own if agreed is None or abs(own - agreed) <= TOLERANCE_SECONDS else agreed
 
     def _followed(self) -> float:
-        """Return the base that the zone's time should follow: normally that of ``_shown``.
+        """Return the base of the clock that the zone's time should follow.
 
-        If this server's clock has leapt and no majority agrees, it is the base of the clock that
-        leapt least.
+        That is this server's clock, or the majority's if the two disagree. If this server's clock
+        has leapt and no majority agrees on a time, it is the voter's clock nearest to the belief,
+        unless that one has made the same leap.
         """
         base = self._belief.base
         if self._agreed is not None or abs(self._own - base) <= JUMP_SECONDS:

@@ -1,4 +1,8 @@
-"""Calls other zones. Only a zone's leader listens, so the address that answers is the leader's."""
+"""Calls other zones. Only a zone's leader listens, so the address that answers is the leader's.
+
+A *succession* is a zone's new certificate, signed with its former key. A join *token* has the
+addresses of the federation's master, and the fingerprint of its certificate.
+"""
 
 from __future__ import annotations
 
@@ -183,10 +187,13 @@ class ZoneLink:
 
 
 async def apply(session: aiohttp.ClientSession, token: Token, sent: Question) -> Answer:
-    """Send a join's inquiry or application to the token's master, and return the answer.
+    """Send a request to join the federation to the master in ``token``, and return the answer.
+
+    ``sent`` is an inquiry, which is a dry run, or the application itself.
 
     Raises:
-        LinkError: it refuses, cannot be reached, or has another certificate than the token names.
+        LinkError: the master refuses, cannot be reached, or has another certificate than the token
+            names.
     """
     foreign: list[str] = []
 

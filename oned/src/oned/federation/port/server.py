@@ -65,9 +65,10 @@ class Server:
         self._open: tuple[Listener, web.ServerRunner] | None = None
 
     def trust(self, chain: bytes, members: Sequence[MemberZone]) -> None:
-        """Set this zone's certificate and its peers, and end the connections of all others.
+        """Present the certificate and key in ``chain``, and accept calls only from ``members``.
 
-        A new certificate ends all connections, so that each peer learns of it.
+        Connections of former members are aborted. If ``chain`` has changed, so are those of all
+        members, so that each sees the new certificate.
         """
         is_new = chain != self._chain
         self._chain = chain
@@ -83,7 +84,7 @@ class Server:
                 transport.abort()
 
     async def start(self, host: str, port: int) -> None:
-        """Listen, unless it does already. Call ``trust`` first.
+        """Start listening, unless the server already is. Call ``trust`` first.
 
         Raises:
             OSError: the address cannot be bound.

@@ -129,7 +129,11 @@ class Port:
                     await self._is_stale.wait()
 
     async def _listen_if_needed(self) -> str:
-        """Open or close the port, and update the trusted certificates. Return an error or ""."""
+        """Listen if this server leads an active, federated zone, and close the port otherwise.
+
+        When listening, it also updates the trusted certificates. Returns the reason why the port
+        cannot be opened, or "".
+        """
         services = self._services
         own = services.membership if self._is_leading else membership.ALONE
         if own.epoch is None or own.is_replaced or services.phase is not Phase.ACTIVE:
@@ -179,7 +183,10 @@ class Port:
             raise _not_admitted(error) from None
 
     async def _ask(self, token: Token, question: Question) -> Answer:
-        """Send a join's request to the token's master with a timeout, and return the answer."""
+        """Send a request to join to the master that ``token`` names, and return the answer.
+
+        Raises ``TimeoutError`` after ``JOIN_SECONDS``.
+        """
         async with asyncio.timeout(JOIN_SECONDS):
             return await client.apply(self._connections(), token, question)
 
