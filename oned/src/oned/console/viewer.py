@@ -1,4 +1,8 @@
-"""A logged-in user's access to the zone. Every read and change of the console passes here."""
+"""Gives the web console access to the API, with the rights of the logged-in user.
+
+Every read and change of the console goes through a ``Viewer``. The user's *ticket* is the signed
+session from the login cookie. A refused read or write raises ``Failure``.
+"""
 
 from __future__ import annotations
 
@@ -71,6 +75,7 @@ class Viewer:
     """
 
     def __init__(self, api: Internals, session: str, address: str) -> None:
+        """Authenticate the ticket in ``session``, or raise ``LoggedOut`` if it is invalid."""
         if (ticket := Ticket.parse(session)) is None:
             raise LoggedOut
         self.api = api
@@ -108,14 +113,15 @@ class Viewer:
         return tuple(map(self.services.database.table_version, tables))
 
     def rights(self) -> Hashable:
-        """Return a value that changes with the user's groups and ACL rules, and at a Raft snapshot.
+        """Return a value that changes whenever the user's rights may have changed.
 
+        That is when the user's groups or the ACL rules change, or a Raft snapshot is installed.
         Raises ``LoggedOut`` if the login has ended.
         """
         return self.caller, self.versions(rules.TABLE)
 
     def every(self, seconds: float) -> int:
-        """Return a value that changes at this interval."""
+        """Return a counter that increases once every ``seconds``, to trigger periodic refreshes."""
         return int(self.services.sources.now() / seconds)
 
     def work(self) -> Work:
@@ -142,7 +148,10 @@ class Viewer:
             self.services.audit.refusal(caller, method, [oid], failure)
 
     def read(self, name: str, *parameters: Any) -> Any:
-        """Run a read method on this server's tables, with or without a leader.
+        """Run the read-only API method ``name`` as this user, and return its handler's result.
+
+        This reads the local database, and needs no leader. The result is not encoded: a list method
+        returns a ``Listing`` or ``Stream``, and most others an XML string.
 
         Raises:
             Failure: the method refuses.
@@ -157,7 +166,7 @@ class Viewer:
         return parse(self.read(name, *parameters))
 
     def vm(self, oid: int) -> etree._Element:
-        """Read a VM without its rules and history, which may have megabytes."""
+        """Return a VM's XML without its firewall rules and history, which may have megabytes."""
         return parse(views.brief(self.call("one.vm.info"), oid))
 
     def network(self, oid: int) -> etree._Element:

@@ -1,4 +1,9 @@
-"""Console forms for users and groups: accounts, SSH keys, passwords, quotas and cost."""
+"""Console forms for users and groups: accounts, SSH keys, passwords, quotas and cost.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it. ``self.id`` is the user or group to act on. *Notes* and the *warning* are texts
+that the dialog shows.
+"""
 
 from __future__ import annotations
 
@@ -88,8 +93,8 @@ class Password(_WithPassword):
     def call(self) -> ApiCall:
         """Verify the current password, if one was entered, and build the ``one.user.passwd`` call.
 
-        Raises ``Refused`` if it is wrong, which counts as a failed login, or if the new ones
-        differ.
+        Raises ``Refused`` if the new password differs from its confirmation, or if the current
+        password is wrong or throttled. A wrong password counts as a failed login.
         """
         password = self.password()
         if current := self.values.get("CURRENT"):
@@ -147,7 +152,10 @@ class EnableUser(Form):
     TITLE = "Enable"
 
     def call(self) -> ApiCall:
-        """Build the call that enables the user, or disables them in ``DisableUser``."""
+        """Build the call that enables the user.
+
+        In the subclass ``DisableUser``, it disables them.
+        """
         return ApiCall("one.user.enable", self.id, self.NAME == EnableUser.NAME)
 
 
@@ -197,9 +205,10 @@ class NewGroup(Form):
         return ApiCall("one.group.allocate", self.values["NAME"], True)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Add the ACL rule and Sunstone views of the new group ``answer``, if it has no template.
+        """Give the new group, whose ID is ``answer``, its default ACL rule and Sunstone views.
 
-        A leader or master of an older release leaves them out. Returns no notes.
+        This is needed only if a server of an older release created the group, and left its template
+        empty. Does nothing if the template has content. Always returns [].
         """
         await catch_up(self.viewer.api)
         call = self.viewer.call()
@@ -300,7 +309,10 @@ class _Quota(Form):
     TITLE = "Set quota"
 
     def fields(self) -> Iterator[Field]:
-        """Ask for the datastore or network, if any, and for each limit of its quota."""
+        """Ask for each limit of the quota, prefilled with its current value.
+
+        A datastore or network quota first asks which datastore or network it is for.
+        """
         holder = self.viewer.document(f"one.{self.NOUN}.info", self.id)
         section = self.SECTION
         key = ""

@@ -1,4 +1,8 @@
-"""The form that imports a marketplace app: its images, and then a VM template that uses them."""
+"""The form that imports a marketplace app: its images, and then a VM template that uses them.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
+"""
 
 from __future__ import annotations
 
@@ -102,7 +106,10 @@ class Import(Form):
         return [f"This creates {' and '.join(created)} of your own."]
 
     def _images(self) -> dict[str, Template]:
-        """Return the template of each image to create, by its app's name; "" for the app itself."""
+        """Return the template of each image to create, keyed by the name of its source app.
+
+        The key is "" if the imported app is itself an image.
+        """
         name = self.values["NAME"]
         return {
             app_name: apps.image_template(part, f"{name}-disk-{index}" if app_name else name)
@@ -162,10 +169,10 @@ class Import(Form):
         return {str(oid) for (oid,) in self.viewer.call().reader.rows(*chosen.ids())}
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Create the remaining images and the VM template, and return notes on the template.
+        """Create the remaining images and the VM template, if any. Return notes for the user.
 
-        ``answer`` is the ID of the first object created. Sets ``page`` to the template, or else the
-        image.
+        ``answer`` is the ID of the object that the first call created. Sets ``self.page``, which
+        the browser opens next, to the new template, or else to the image.
         """
 
         async def ensure(kind: Kind, name: str, call: ApiCall) -> int:

@@ -1,6 +1,9 @@
 """The base class of the console's forms: dialogs that turn a user's answers into an API call.
 
 A *stored* field is prefilled with a current value of the object that the form edits.
+
+``Refused`` is an error that the dialog shows beside a field. A *dry run* previews the call without
+committing it.
 """
 
 from __future__ import annotations
@@ -78,6 +81,11 @@ class Form:
         typed: Mapping[str, str],
         seen: Mapping[str, str] | None = None,
     ) -> None:
+        """Open the form for the object ``oid`` and its part ``item``, such as a disk; -1 for none.
+
+        ``typed`` has the raw answers by field name. ``seen`` has the values that stored fields
+        showed when the user began to edit them.
+        """
         self.viewer = viewer
         self.id = oid
         self.item = item
@@ -95,7 +103,10 @@ class Form:
         return ()
 
     def call(self) -> ApiCall:
-        """Build the call from ``values``. In a dry run, required ones may still be empty."""
+        """Return the API call for the answers in ``self.values``, without sending it.
+
+        Subclasses must implement this. In a dry run, required answers may still be empty.
+        """
         raise NotImplementedError
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:  # noqa: ARG002
@@ -110,11 +121,16 @@ class Form:
         return self.WARNING
 
     def notes(self) -> list[str]:
-        """Return what the user should know before they submit it."""
+        """Return informational sentences for the dialog to show before the submit; by default
+        none.
+        """
         return []
 
     async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
-        """Return further notes, on a call whose dry run has passed."""
+        """Return sentences that predict the effects of ``call``; by default none.
+
+        The preview calls this only if the dry run, if there is one, did not refuse the call.
+        """
         return []
 
     @cached_property
@@ -124,9 +140,10 @@ class Form:
 
     @cached_property
     def stored(self) -> dict[str, Field]:
-        """The fields that show a value of the object, which others may change meanwhile.
+        """The stored fields by name. Empty unless the form edits an existing object.
 
-        One that the user has not touched keeps the value that the object has at the submit.
+        A stored field that the user leaves unchanged takes the object's value at the time of the
+        submit, so that a concurrent change is not overwritten.
         """
         edits = self.EDITS and self.id >= 0
         return {name: field for name, field in self.asked.items() if edits and field.shows_value}

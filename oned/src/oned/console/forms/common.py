@@ -1,4 +1,8 @@
-"""The console forms for renaming and deleting, which work alike for many kinds of objects."""
+"""The console forms for renaming and deleting, which work alike for many kinds of objects.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ def name_field(default: str = "") -> Field:
 
 
 def free_name(viewer: Viewer, kind: Kind, name: str) -> str:
-    """Return the first of ``name``, ``name-2``, ... that no such object of the user has.
+    """Return the first of ``name``, ``name-2``, ... that none of the user's ``kind`` objects has.
 
     Returns "" if the first ``_NAMES_TRIED`` are all taken.
     """

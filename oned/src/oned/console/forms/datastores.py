@@ -2,6 +2,9 @@
 
 A *storage* is one choice of where the content is kept, such as NFS or LVM. It implies the drivers:
 DS_MAD manages images, and TM_MAD the disks of VMs.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
 """
 
 from __future__ import annotations
@@ -45,7 +48,7 @@ class _Storage:
 
 
 def _prompted(backend: backends.Backend) -> _Storage:
-    """Build the storage choice for a backend, with a field for each of the backend's prompts."""
+    """Build the storage choice for a backend, with a field for each setting in its ``prompts``."""
     fields = [
         Field(
             prompt.name,

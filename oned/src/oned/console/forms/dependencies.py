@@ -88,7 +88,11 @@ async def of(call: Call, shared: PoolObject) -> Dependencies:
 
 
 def own_groups(call: Call, found: PoolObject) -> set[int]:
-    """Return the security groups that an object names itself, and not through a network."""
+    """Return the IDs of the security groups that the template or network ``found`` names directly.
+
+    Groups that a template gets through its networks are left out. Only the first ``REFERENCES_MAX``
+    references are examined.
+    """
     named = islice(_references(call, found), REFERENCES_MAX)
     return {int(items["ID"]) for model, items in named if model is SecurityGroup}
 

@@ -1,4 +1,8 @@
-"""Runs a call's real handler on this server's tables, and commits nothing."""
+"""Previews an API call for the console: runs its real handler locally, and commits nothing.
+
+``viewer`` is the logged-in user. A *charge* is the quota usage that the call would add for a user
+and a group. A ``Verdict`` holds the call's failure, if any, with its warnings and charges.
+"""
 
 from __future__ import annotations
 
@@ -81,10 +85,11 @@ async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
 
 
 def quota_use(viewer: Viewer, charges: Sequence[Charge]) -> list[Json]:
-    """Return a row for each quota metric that the charges affect: use, increase and limit.
+    """Return table rows with the use, increase and limit of the quotas that ``charges`` affect.
 
-    Of the user's and the group's quota, the row shows the one with less room. Quotas that the
-    viewer may not see are left out.
+    Each metric has one row: the user's or the group's quota, whichever has less room. Left out are
+    the quotas of oneadmin, those that the viewer may not see, and unlimited metrics other than
+    ``_ALWAYS_SHOWN``.
     """
     totals: dict[tuple[quotas.Holder, str, int], quotas.Usage] = {}
     for uid, gid, usage in charges:
