@@ -1,6 +1,10 @@
 """Group commit: one write at a time, and the next one includes everything that queued meanwhile.
 
 The commit runs on the event loop, because it is fast. The sync runs in the writer thread.
+
+A *disk wait* is a note in the server's status that disk work is in progress; it is used to detect a
+stuck disk. A *purge* deletes old records of the Raft log. A *step* is one iteration of the Raft
+driver.
 """
 
 from __future__ import annotations
@@ -101,7 +105,10 @@ class GroupCommit:
     # --- a write -------------------------------------------------------------------
 
     def begin(self) -> None:
-        """Start the next write, if there is one and none is in progress.
+        """Commit the Raft core's next pending write, and start its sync if it needs one.
+
+        Does nothing if no write is pending, another is in progress, writes are paused, or the
+        server has failed.
 
         Raises:
             StorageError: the write failed, and changed nothing.
@@ -171,7 +178,12 @@ class GroupCommit:
         self._steps.schedule()
 
     async def _checkpoint(self) -> None:
-        """Checkpoint the write-ahead log if it is due. Writes wait only for a small remainder."""
+        """Checkpoint SQLite's write-ahead log if that is due.
+
+        Most of it is copied while writes continue, and they are paused for the rest. On a slow disk
+        they are paused for all of it. A storage error is passed to the ``database_failed``
+        callback.
+        """
         store = self._replica.store
         async with self._checkpointing:
             if not store.wants_checkpoint:
@@ -254,7 +266,10 @@ class GroupCommit:
         return self._jobs.write(bounded)
 
     async def purge(self) -> None:
-        """Delete old log records, if there are any, in short steps between writes."""
+        """Delete old log records, if there are any, in small batches between writes.
+
+        Does nothing if a purge is already running.
+        """
         if self._purging:
             return  # purges would pile up behind a stuck disk
         self._purging, self._bytes_before_purge = True, self._replica.store.large_record_bytes

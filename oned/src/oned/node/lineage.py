@@ -47,12 +47,19 @@ class Refusal(StrEnum):
 
 
 def is_rolled_back(disk: str, held: Position, remembered: Remembered | None) -> bool:
-    """Whether a disk is behind a position that it acknowledged earlier."""
+    """Return True if the disk with the ID ``disk`` is behind a position that it promised earlier.
+
+    ``held`` is the position that it has now. ``remembered`` is the earlier promise, and is ignored
+    if it is None or about another disk.
+    """
     return remembered is not None and remembered.disk == disk and held < remembered.promised
 
 
 def _greater(known: Remembered | None, new: Remembered) -> Remembered:
-    """Return the later position, or the new one if the disk has changed."""
+    """Return whichever of two records of a peer's promise has the higher position.
+
+    ``new`` is returned if ``known`` is None or about another disk.
+    """
     if known is None or known.disk != new.disk or known.promised < new.promised:
         return new
     return known
@@ -105,7 +112,9 @@ class Lineage:
         self.read_history()
 
     def read_history(self) -> None:
-        """Reload the history after the database may have been replaced."""
+        """Reload ``history``, the ID of this server's data, after the database may have been
+        replaced.
+        """
         self.history = (
             zone_history.of_log(self._replica.store) if self._replica.core.initialised else ""
         )

@@ -74,9 +74,11 @@ class Mailbox:
         return link or self._routes.get(server_id)
 
     def _may_follow(self, link: Link, member: Member) -> bool:
-        """Return True if the peer may vote and acknowledge entries as this member.
+        """Return True if the peer at ``link`` may vote and acknowledge entries as ``member``.
 
-        It must pass ``is_bound``, and support the zone's level (the version of its stored formats).
+        It must have the member's server ID and, for a voter, its registered database. Its data must
+        not be refused, and its release must support the zone's level (the version of its stored
+        formats).
         """
         hello = link.hello
         level = self._replica.core.configuration.level

@@ -11,6 +11,9 @@ its log, so the leader
 
 A newly added server starts at step 2. No progress is stored: each pass starts from the
 configuration and the peers' handshakes.
+
+A *disk* is a server's database, identified by a random ID. A peer is *refused* if its data does not
+belong to this zone or was rolled back: see ``lineage``.
 """
 
 from __future__ import annotations
@@ -64,11 +67,12 @@ class Membership:
     # --- as any server -------------------------------------------------------------
 
     def may_speak(self, link: Link, message: Message) -> bool:
-        """Whether to accept a message from this connection.
+        """Return True if a Raft message that arrived on ``link`` may be passed to the Raft core.
 
-        A sender missing from our log is accepted if it proved its membership: see ``admission``.
-        One with an unregistered disk may have been promoted and elected while we were away, so its
-        requests are accepted, but not its votes or acknowledgements. Refused peers are ignored.
+        The peer must be the sender that the message names, and must not be refused. A sender that
+        is not in our configuration must have proved its membership: see ``admission``. A voter with
+        an unregistered disk may have been promoted and elected while we were away, so its requests
+        are accepted, but not its votes or acknowledgements.
         """
         if link.refused:
             return False
@@ -84,10 +88,11 @@ class Membership:
     # --- as the leader -------------------------------------------------------------
 
     def greeted(self, link: Link) -> None:
-        """Reset a member's progress if its handshake shows a different disk.
+        """Reset a member's replication progress if its handshake no longer matches its
+        registration.
 
-        This cannot wait for its demotion: until then, lost acknowledgements would count towards
-        commits and promotions.
+        That is so if it has another disk or server ID, or is refused. This cannot wait for its
+        demotion: until then, lost acknowledgements would count towards commits and promotions.
         """
         member = self._replica.core.configuration.named(link.name)
         if member is not None and not is_bound(link, member):

@@ -1,6 +1,8 @@
-"""Holds answers back until the copy in MySQL has their entries: see ``oned.storage.mirror``.
+"""Delays the answers to calls until their changes have reached the *mirror*, a copy in MySQL.
 
-Only callers wait here. Raft, its peers and the measurements of the disk never do.
+If that takes longer than ``WAIT_SECONDS``, the mirror is marked as *behind*, and no caller waits
+for it until it has caught up. Only callers wait here. Raft, its peers and the measurements of the
+disk never do. See ``oned.storage.mirror``.
 """
 
 from __future__ import annotations
@@ -31,18 +33,26 @@ class MirrorWait:
 
     @property
     def is_needed(self) -> bool:
-        """Whether ``copied`` would wait."""
+        """Whether a caller must wait now: the mirror lacks applied entries, and is not marked as
+        behind.
+        """
         return self._mirror.is_awaited(self._applied())
 
     async def copied(self) -> None:
-        """Return once MySQL has what is applied now, or the copy has fallen behind."""
+        """Wait until the mirror has all log entries that are applied now, or is marked as
+        behind.
+        """
         if self.is_needed:
             done = self._loop.create_future()
             self._add(done)
             await done
 
     def after(self, proposal: asyncio.Future[None]) -> asyncio.Future[None]:
-        """Return a future with a proposal's outcome. A success first waits as in ``copied``."""
+        """Return a future with the outcome of ``proposal``.
+
+        An error is passed on immediately. A success is delayed until the mirror has the change, or
+        is marked as behind.
+        """
         done: asyncio.Future[None] = self._loop.create_future()
 
         def decided(_proposal: asyncio.Future[None]) -> None:
@@ -61,7 +71,10 @@ class MirrorWait:
         self._release()
 
     def _wake(self) -> None:
-        """Schedule ``_release`` from the mirror's thread."""
+        """Have the event loop release the callers whose wait is over.
+
+        Called from the mirror's thread.
+        """
         if self._waiting:
             with suppress(RuntimeError):  # the loop was closed
                 self._loop.call_soon_threadsafe(self._release)
