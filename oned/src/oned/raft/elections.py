@@ -45,10 +45,13 @@ def become_follower(state: State, now: float, term: Term, why: Ending) -> None:
 
 
 def campaign(state: State, now: float, *, pre: bool, transfer: bool = False) -> bool:
-    """Start an election, or with ``pre`` a pre-vote (dissertation, 9.6).
+    """Become a candidate, and queue vote requests to the other voters.
+
+    With ``pre``, this is a pre-vote (dissertation, 9.6). Otherwise the server increments its term
+    and votes for itself. ``transfer`` tells the voters that the leader asked for this election.
 
     Returns:
-        Whether the election is already won, because this is the only voter.
+        True if this is the only voter. It has then won the real election, even with ``pre``.
     """
     state.pre_campaign = pre
     state.by_transfer = transfer
@@ -67,7 +70,11 @@ def campaign(state: State, now: float, *, pre: bool, transfer: bool = False) -> 
 
 
 def ask_for_vote(state: State, peer: ServerId) -> None:
-    """Send a vote request to a voter that has not granted its vote yet. Safe to repeat."""
+    """Queue a vote request to ``peer``, which is sent once this server's own vote is durable.
+
+    Do nothing unless this server is a candidate, and ``peer`` is a voter that has not granted its
+    vote yet. Safe to repeat.
+    """
     if state.role is not Role.CANDIDATE or peer not in state.voters - state.granted:
         return
     # The candidate's own vote must be durable first, so the request is sent after the write.
@@ -90,6 +97,9 @@ def on_leader_gone(state: State, now: float) -> None:
     The leader may still be alive, if something else closes and refuses its connections. So the
     campaign still waits for its lease to expire, and a new message from it restores the normal
     timer. All voters notice the end simultaneously, so they take turns by ID to avoid a split vote.
+
+    Nothing changes if this server may not campaign, or has already done this since the leader's
+    last message.
     """
     if not state.may_campaign or state.hurried_until != NOT_YET:
         return

@@ -16,10 +16,12 @@ from oned.raft.types import NO_SERVER, Disk, Entry, Index, Role, ServerId, Term
 def hear_leader(
     state: State, now: float, leader: ServerId, lease: float = 0.0, round_: int = 0
 ) -> None:
-    """Follow this term's ``leader``, restart the election timer, and promise it ``lease`` seconds.
+    """Record a message from this term's ``leader``: follow it, and restart the election timer.
 
-    The leader counts its lease from the start of a round, so only the first message of each round
-    extends the promise. An open read index request is sent again if the leader is new.
+    Also promise not to vote for others for ``lease`` seconds. The leader counts its lease from the
+    start of a round, so only the first message of each round extends the promise. A ``lease`` of 0
+    always renews it, for an election timeout. An open read index request is sent again if the
+    leader is new.
     """
     assert state.leadership is None, f"two leaders in term {state.term}: {leader} too"
     another = state.leader_id != leader
@@ -44,10 +46,13 @@ def reply(
     index: Index,
     hint_term: Term = Term(0),
 ) -> None:
-    """Queue a reply to the leader, which is sent once its entries are durable.
+    """Queue the reply to ``request``, which is sent once this server's pending writes are durable.
 
-    The first reply of a round may also request a read index. If the disk is slow, that round is
-    confirmed separately, without waiting.
+    With ``success``, ``index`` is the last entry known to match the leader's log. Otherwise
+    ``index`` and ``hint_term`` identify the last entry that may match.
+
+    The first reply of each round also requests a read index. If the disk is slow, that round is
+    also confirmed by a separate reply that does not wait.
     """
     heard = request if isinstance(request, AppendRequest) else None
     if request.term != state.term:
@@ -74,9 +79,11 @@ def reply(
 
 
 def confirm_round(state: State, request: AppendRequest) -> None:
-    """Answer a heartbeat without waiting for the disk, so that the leader keeps its quorum.
+    """Queue a reply to a heartbeat that does not wait for the disk, so that the leader keeps its
+    quorum.
 
-    The reply says nothing about the log, and the promise behind a lease is never stored anyway.
+    Do nothing if the current term is not durable yet. The reply says nothing about the log, and the
+    promise behind a lease is never stored anyway.
     """
     if state.writes.durable_term == state.term:
         state.outbox.append(
@@ -128,10 +135,12 @@ def replace_tail(state: State, entries: tuple[Entry, ...]) -> None:
 
 
 def gathers_commits(state: State) -> bool:
-    """Whether to leave committed entries unapplied for now, so that acknowledgements are quicker.
+    """Return True if this follower should postpone applying committed entries, to acknowledge
+    faster.
 
-    That ends when the leader has committed all that it sent, when a read waits, and with each
-    heartbeat that answers a piggybacked question.
+    That is so while its log still has uncommitted entries, fewer than ``apply_batch`` committed
+    ones wait, and no read index waits to be applied. Heartbeats bring read indexes too, which
+    bounds the delay.
     """
     return (
         state.role is Role.FOLLOWER
@@ -142,7 +151,10 @@ def gathers_commits(state: State) -> bool:
 
 
 def ask_for_readers(state: State, now: float) -> None:
-    """Request a read index if reads are waiting. One request covers all earlier reads."""
+    """Request a read index if reads are waiting, and no request is outstanding.
+
+    One request covers all reads that arrived before it.
+    """
     if state.reads.must_ask:
         number = state.reads.sent(
             now,
@@ -153,7 +165,11 @@ def ask_for_readers(state: State, now: float) -> None:
 
 
 def ask(state: State, number: int) -> None:
-    """Send a read index request to the leader, if one is known. A ``number`` of 0 does nothing."""
+    """Queue the read index request with the ID ``number``, if this is a follower with a known
+    leader.
+
+    A ``number`` of 0 means that there is no request, and does nothing.
+    """
     if number and state.role is Role.FOLLOWER and state.leader_id != NO_SERVER:
         state.outbox.append(ReadIndexRequest(state.term, state.server_id, state.leader_id, number))
 

@@ -108,7 +108,11 @@ class Leadership:
         self.follow(log.configuration)
 
     def follow(self, configuration: Configuration) -> None:
-        """Add and remove ``progress`` entries to match the other members of ``configuration``."""
+        """Update ``self.progress``, the replication state of each follower, after a membership
+        change.
+
+        New members of ``configuration`` get an entry, and removed ones lose theirs.
+        """
         wanted = [m.server_id for m in configuration.members if m.server_id != self.server_id]
         self.progress = {
             peer: self.progress.get(peer) or Progress(next=Index(self.log.last_index + 1))
@@ -149,14 +153,16 @@ class Leadership:
     def answer_questions(self) -> None:
         """Mark the questions that came with append replies as answered. Call only under the lease.
 
-        The next append request to each follower carries the answer, which is its commit index.
+        Nothing is sent now. The next append request to each follower names its question, and that
+        request's commit index is the read index.
         """
         for progress in self.progress.values():
             progress.answers = progress.asks
 
     def acknowledge_round(self, voters: frozenset[ServerId]) -> bool:
-        """Renew the lease from the newest round that a quorum answered; return True if it is
-        new.
+        """Return True if a quorum has answered a newer round than before.
+
+        In that case, advance ``quorum_round``, and count the lease from when that round began.
         """
         answered: dict[ServerId, int] = {peer: p.round for peer, p in self.progress.items()}
         answered[self.server_id] = self.round
@@ -169,11 +175,14 @@ class Leadership:
         return True
 
     def holds_lease(self, now: float) -> bool:
-        """Whether no other leader can have been elected yet (dissertation, 6.4.1).
+        """Return True if the lease is valid, so that no other leader can exist (dissertation,
+        6.4.1).
 
         A voter that has answered a round votes for no other candidate during the lease, by its own
-        clock. The leader's clock may be slower by ``CLOCK_DRIFT``. A transfer lifts that promise,
-        and its TimeoutNow may arrive long after the transfer was abandoned.
+        clock. The leader ends it earlier, by the fraction ``CLOCK_DRIFT``.
+
+        Voters ignore the lease in a leadership transfer. So the result is False during one, and for
+        the rest of the term once its TimeoutNow was sent, which may arrive late.
         """
         if self.transfer is not None or self._lease_broken:
             return False
@@ -276,7 +285,12 @@ class Leadership:
         return True
 
     def successor(self) -> ServerId | None:
-        """Return the best transfer target: the voter with the longest matching log."""
+        """Return the best target for a leadership transfer: the voter with the longest matching
+        log.
+
+        Only voters that have replied with a working disk in this term count. Return None if there
+        is none.
+        """
         voters = self.log.configuration.voters
         candidates = [
             (p.match, p.last_reply, peer)

@@ -2,6 +2,9 @@
 
 1 … base │ base+1 … tail-1 │ tail … last
 compacted │ in storage only │ in memory (and in storage, once written)
+
+The *base* is the last compacted entry, whose index and term are still known. A *configuration* is
+the list of Raft members.
 """
 
 from __future__ import annotations
@@ -54,6 +57,12 @@ class Log:
         last_term: Term,
         configurations: Sequence[tuple[Index, Configuration]],
     ) -> None:
+        """Describe a stored log, whose entries after ``base_index`` and up to ``last_index``
+        ``reader`` reads.
+
+        ``configurations`` has (index, configuration) pairs in log order, beginning with the one in
+        force at the base.
+        """
         self._reader = reader
         self.base_index = base_index
         self.base_term = base_term
@@ -92,7 +101,9 @@ class Log:
         return self._configurations[0][1]
 
     def term_at(self, index: Index) -> Term | None:
-        """Return the term of an entry, or None if it is compacted or beyond the end."""
+        """Return the term of the entry at ``index``, or None if that is before the base or after
+        the end.
+        """
         if index == self.base_index:
             return self.base_term
         if index < self.base_index or index > self.last_index:
@@ -138,7 +149,11 @@ class Log:
             self._configurations.pop()
 
     def slice(self, first: Index, limit: int, max_bytes: int) -> Sequence[Entry] | None:
-        """Up to ``limit`` entries from ``first`` on; None when ``first`` is compacted."""
+        """Return up to ``limit`` entries from ``first`` on, or None if ``first`` is compacted.
+
+        Their data fits into ``max_bytes``, but the first entry is included whatever its size. A
+        result that is read from storage ends before the tail in memory.
+        """
         if first <= self.base_index:
             return None
         last = Index(min(self.last_index, first + limit - 1))
@@ -155,7 +170,11 @@ class Log:
         return entries
 
     def hint(self, index: Index, term: Term) -> tuple[Index, Term]:
-        """Return the last entry at or before ``index`` whose term is at most ``term``.
+        """Return the index and term of the last entry up to ``index`` whose term is at most
+        ``term``.
+
+        The search goes back at most ``HINT_STEPS`` entries, and then returns the one that it has
+        reached. It returns (0, 0) if it passes the base.
 
         A follower rejects an append with this hint, and the leader continues its search there. One
         rejection thus skips a whole term of diverged entries.
@@ -194,7 +213,11 @@ class Log:
         self._last_before_tail = (last.index, last.term)
 
     def compact(self, index: Index, term: Term) -> None:
-        """Move the base to ``index``, because storage purges the entries up to it."""
+        """Make the entry with this ``index`` and ``term`` the base, and drop the entries up to it
+        from memory.
+
+        The caller deletes them from storage.
+        """
         assert self.base_index <= index <= self.last_index
         self.base_index = index
         self.base_term = term

@@ -108,8 +108,11 @@ class Raft(State):
     # --- inputs --------------------------------------------------------------------
 
     def tick(self, now: float) -> None:
-        """Handle expired timers: run the leader's, start a pre-vote, or retry a read index
-        request.
+        """Handle the timers that have expired by ``now``.
+
+        A leader sends due heartbeats, and steps down if it has lost its quorum. Another voter
+        starts a pre-vote after its election timeout, but waits again if its disk is slow. An
+        unanswered read index request is repeated, or its reads fail.
         """
         if self.leadership is not None:
             replication.tick(self, self.leadership, now)
@@ -196,11 +199,15 @@ class Raft(State):
         return first
 
     def read_round(self, now: float) -> tuple[int, Index]:
-        """Start confirming leadership for a read (dissertation, 6.4).
+        """Start or schedule a numbered heartbeat round that confirms leadership for a read
+        (dissertation, 6.4).
 
         Returns:
-            A round and an index: a read is linearizable once ``quorum_round`` has reached
-            the round and the index is applied.
+            The round's number and the commit index. The read is linearizable once a quorum has
+            answered that round (see ``quorum_round``), and the index is applied.
+
+        Raises:
+            NotLeading: this server is not the leader, or has not applied its term's no-op yet.
         """
         if self.leadership is None or not self.serving:
             raise NotLeading
@@ -224,14 +231,15 @@ class Raft(State):
         return ticket
 
     def transfer(self, now: float, to: ServerId | None = None) -> ServerId:
-        """Transfer leadership to ``to`` or the most advanced voter.
+        """Start transferring leadership to ``to``, or else to the most advanced voter, and return
+        its ID.
 
-        Proposals are refused meanwhile.
-
-        The transfer is abandoned after an election timeout, plus ``disk_delay``.
+        This replaces any transfer in progress, and proposals are refused meanwhile. The transfer is
+        abandoned after an election timeout, plus ``disk_delay``.
 
         Raises:
-            NotLeading: this server does not lead, or no voter can take over.
+            NotLeading: this server does not lead, ``to`` is not another voter, or no voter can take
+                over.
         """
         if self.leadership is None:
             raise NotLeading
@@ -273,7 +281,10 @@ class Raft(State):
             elections.on_leader_gone(self, now)
 
     def snapshots_wanted(self) -> list[ServerId]:
-        """Return the servers that need a snapshot, because their next entry is compacted."""
+        """Return the IDs of the servers that wait for a snapshot; [] unless this is the leader.
+
+        Their next entry is compacted, or ``force_snapshot`` was called for them.
+        """
         if self.leadership is None:
             return []
         return [
@@ -320,7 +331,11 @@ class Raft(State):
             self.leadership.progress[peer] = Progress(next=Index(self.log.last_index + 1))
 
     def caught_up(self, peer: ServerId, entries: int) -> bool:
-        """Whether a member is replicating, and is less than ``entries`` behind."""
+        """Return True if ``peer`` replicates normally, and lacks fewer than ``entries`` log
+        entries.
+
+        Always False unless this server is the leader.
+        """
         progress = self.leadership.progress.get(peer) if self.leadership else None
         return (
             progress is not None

@@ -62,8 +62,8 @@ def _floating(router: VirtualRouter, nic: dict[str, str], leases: Leases) -> dic
 def link(router: VirtualRouter, nics: list[dict[str, str]]) -> None:
     """Pair a router VM's ``nics`` with the router's own NICs on the same networks, in place.
 
-    Each paired NIC gets the VROUTER_* items and the ID of the router's NIC. A NIC without a
-    counterpart is unchanged.
+    Each paired NIC gets the VROUTER_* items and the ID of the router's NIC, and is exempted from
+    quotas if it takes no lease. A NIC without a counterpart is unchanged.
     """
     unused = router.nics
     for nic in nics:

@@ -41,7 +41,9 @@ class Vms:
     def convert(self) -> None:
         """Convert and store all VMs, backup jobs, scheduled actions and showback bills.
 
-        Also fill ``images`` and ``routers``, and update the leases and the hosts' usage.
+        Also collect the IDs of each image's VMs in ``self.images``, and of each virtual router's in
+        ``self.routers``. Address leases and the hosts' usage are updated in memory, for later steps
+        to write.
         """
         space = self._space
         oids = self._space.ids(Vm.KIND)
@@ -84,9 +86,11 @@ class Vms:
         yield batch
 
     def _book(self, oid: int, part: Part, uses: Uses) -> None:
-        """Write a converted VM, and record its use of images, leases, a router, a host and a port.
+        """Write the converted VM ``oid``, whose SQL statements, problems and quota usage are in
+        ``part``.
 
-        Its backup images get their disk IDs, if the source lacks them.
+        Then record in memory the images, leases, router, host and console port that ``uses`` lists.
+        The VM's backup images get their disk IDs, if the source lacks them.
         """
         space = self._space
         with space.reading(Vm.KIND.root, oid):

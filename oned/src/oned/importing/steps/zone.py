@@ -43,8 +43,9 @@ _COUNTERS = {
 def begin(space: Workspace, version: str, place: Place | None) -> None:
     """Write a new database's initial rows without default objects, and import the zone objects.
 
-    ``place`` is None if the old oned.conf is not known. Report an error if it does not fit the
-    source.
+    ``version`` is OpenNebula's. ``place`` is None if the old oned.conf is not known, and zone 0 is
+    then assumed. Report an error if the source lacks that zone, or is a federation slave's database
+    that would be taken for zone 0.
     """
     target = space.target
     local = place or Place()
