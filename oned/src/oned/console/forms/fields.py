@@ -1,4 +1,9 @@
-"""The fields of a form. Control, bounds and validation follow from the API's attribute types."""
+"""Defines the input fields of the web console's forms.
+
+A field's *control* (its kind of input widget), bounds and validation follow from the API's
+attribute type. An *answer* is the text that the user enters. ``Refused`` is an error that the form
+shows, beside a field if it names one.
+"""
 
 from __future__ import annotations
 
@@ -82,7 +87,9 @@ class Field:
 
     @property
     def preset(self) -> str:
-        """The answer of a user who leaves the field alone."""
+        """The field's initial answer: its default, or else the first option of a required
+        drop-down.
+        """
         if self.default or not (self.is_required and self.choices) or self.control:
             return self.default
         return self.choices[0].value
@@ -103,8 +110,8 @@ class Field:
     def kept(self) -> str:
         """Return the default in the API's format, for a field that the user has not changed.
 
-        An invalid default is returned as it is, so that a bad stored value does not block other
-        changes. Only an empty one can raise ``Refused``.
+        An invalid default is returned unchanged, so that a bad stored value does not block other
+        changes. Raises ``Refused`` if a required selection has neither a default nor any options.
         """
         try:
             return self.read(self.default)
@@ -114,7 +121,11 @@ class Field:
             return self.default
 
     def read(self, text: str) -> str:
-        """Return an answer as the API takes it, or raise ``Refused``. An empty one stays empty."""
+        """Validate the answer ``text``, and return it in the API's format; "" if it is empty.
+
+        A field with the "fixed" control always returns its default. Raises ``Refused`` if the
+        answer is invalid, or a required selection has no options.
+        """
         if self.control == "fixed":
             return self.default
         if self.is_required and self.choices is not None and not (self.choices or self._is_partial):
@@ -169,7 +180,10 @@ class Field:
 
 
 def declared(schema: Schema, *path: str) -> types.Type[Any]:
-    """Return the type of an attribute, or of an item such as ``"DISK", "SIZE"``."""
+    """Return the value type that ``schema`` declares for an attribute.
+
+    ``path`` is the attribute's name, or a vector's name and its item's, such as ``"DISK", "SIZE"``.
+    """
     declaration: types.Type[Any] | Schema = schema
     for name in path:
         assert isinstance(declaration, Schema), path

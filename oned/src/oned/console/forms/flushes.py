@@ -71,7 +71,10 @@ async def _decide(viewer: Viewer, wanted: ApiCall) -> None:
 
 
 def notes(viewer: Viewer, staying: dict[int, str]) -> list[str]:
-    """Return a sentence with the reason for the first few VMs that stay, and count the rest."""
+    """Return sentences that explain which VMs cannot move, given their reasons by VM ID.
+
+    The first ``_SHOWN`` VMs get an entry each. A last entry counts any others.
+    """
     names = Names(viewer)
     sentences = [
         f"{names.of('vm', oid) or 'A VM that you may not see'} cannot move."

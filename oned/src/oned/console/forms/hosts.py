@@ -1,4 +1,9 @@
-"""Console forms that add hosts, take them out of service, and move the zone's leadership."""
+"""Console forms that add hosts, take them out of service, and move the zone's leadership.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it. ``self.id`` is the host or server. *Notes* are sentences that the dialog shows.
+A server is *impaired* if a problem, such as a slow disk, makes it a poor leader.
+"""
 
 from __future__ import annotations
 
@@ -152,5 +157,5 @@ class Release(Form):
         return ApiCall("one.zone.releaseleader", self.viewer.services.zone_id)
 
     def notes(self) -> list[str]:
-        """Return a note that an impaired leader will hand over once it is released."""
+        """Return a note that the unpinned leader will transfer leadership if it is impaired."""
         return ["The server is no longer kept. If it is impaired, it hands over to a fitter one."]

@@ -1,4 +1,8 @@
-"""Console forms that create images, set their persistence, and restore backups as templates."""
+"""Console forms that create images, set their persistence, and restore backups as templates.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,10 @@ def _free(store: etree._Element) -> str:
 
 
 def datastore_field(viewer: Viewer, *, for_files: bool = False) -> Field:
-    """Build the field that selects an image or file datastore, by default a measured one."""
+    """Build the field that selects an image datastore, or a file datastore if ``for_files``.
+
+    It defaults to the first datastore whose capacity has been measured.
+    """
     wanted = str(int(datastores.Type.FILE_DS if for_files else datastores.Type.IMAGE_DS))
     options = options_of(
         viewer,
@@ -61,7 +68,10 @@ class _NewImage(Form):
         yield datastore_field(self.viewer, for_files=self.typed.get("TYPE") in _FILES)
 
     def call(self) -> ApiCall:
-        """Build the call that creates the image, with the other answers as its attributes."""
+        """Build the call that creates the image in the chosen datastore.
+
+        All other non-empty answers become attributes of the image.
+        """
         names = [name for name in self.asked if "DATASTORE" not in name]
         datastore = max(self.number("DATASTORE_ID"), self.number("FILE_DATASTORE"))
         return ApiCall("one.image.allocate", self.template(*names).to_text(), datastore)
@@ -153,7 +163,10 @@ class Restore(Form):
         yield Field("NO_IP", "Use new addresses", types.BOOLEAN, "YES", hint)
 
     def call(self) -> ApiCall:
-        """Build the call that restores the backup's increment ``item`` as images and a template."""
+        """Build the call that restores a backup as new images and a VM template.
+
+        ``self.item`` is the ID of the backup's increment to restore, or -1 for the last.
+        """
         options = self.template("NAME", "NO_IP")
         options.set("INCREMENT_ID", str(self.item))
         return ApiCall("one.image.restore", self.id, self.number("DATASTORE_ID"), options.to_text())

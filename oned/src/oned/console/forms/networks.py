@@ -1,4 +1,10 @@
-"""Console forms for virtual networks and their address ranges."""
+"""Console forms for virtual networks and their address ranges.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it. ``self.id`` is the network, and ``item`` one of its ranges. *Notes* are
+sentences that the dialog shows. A range *inherits* the network's mask and gateway unless it has its
+own.
+"""
 
 from __future__ import annotations
 
@@ -111,7 +117,10 @@ class _WithRange(Form):
         """Yield the fields for a range's start, size, mask or prefix length, and gateway."""
 
         def field(name: str, label: str, kind: types.Type[Any], empty: str = "") -> Field:
-            """Build a field in this section. ``empty`` says what leaving it empty means."""
+            """Build a field under the heading ``section``.
+
+            ``empty`` is a hint on leaving it blank.
+            """
             return Field(name, label, kind, hint=empty and f"Empty: {empty}.", section=section)
 
         first = replace(field("IP", "Prefix or first address", _START), is_required=True)
@@ -186,7 +195,12 @@ class _WithRange(Form):
         return items
 
     def settings(self) -> dict[str, str]:
-        """Return the range's gateway, mask and network address, unless empty or inherited."""
+        """Return the range's gateway and, for IPv4, its mask and network address, by attribute
+        name.
+
+        Values that are empty or equal to the network's are left out. The network address is set
+        only if a prefix was entered or the network has one.
+        """
         attributes = {self._gateway_name: self.values["GATEWAY"]}
         if self._span and (subnet := self._span.subnet) and not self._is_ip6:
             attributes |= {_MASK: str(subnet.netmask)}
@@ -316,7 +330,7 @@ class EditNetwork(Form):
 
     @cached_property
     def _gateway(self) -> Address | None:
-        """The IPv4 gateway if the user has changed it or the mask, and otherwise None."""
+        """The form's IPv4 gateway. None if it is empty, or neither it nor the mask was changed."""
         is_affected = _MASK in self.changed or "GATEWAY" in self.changed
         return types.IP.read(self.values["GATEWAY"], None) if is_affected else None
 
@@ -423,7 +437,10 @@ class HoldAddress(Form):
         yield Field("IP", "Address", types.IP, hint=hint, is_required=True)
 
     def call(self) -> ApiCall:
-        """Build the call that puts the address on hold, or releases it in ``ReleaseAddress``."""
+        """Build the call that puts the address on hold, so that no VM gets it.
+
+        In the subclass ``ReleaseAddress``, the call releases the address instead.
+        """
         template = Template()
         template.add("LEASES", Vector({"IP": self.values["IP"]}))
         return ApiCall(self.METHOD, self.id, template.to_text())

@@ -1,4 +1,8 @@
-"""Forms that move a user to another group or transfer ownership, each in a single API call."""
+"""Forms that move a user to another group or transfer ownership, each in a single API call.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it. *Notes* and the *warning* are texts that the dialog shows.
+"""
 
 from __future__ import annotations
 
@@ -151,9 +155,10 @@ class _OfUser(Form):
     objects: Sequence[handover.Owned]
 
     async def load(self) -> None:
-        """Set ``user`` and the ``objects`` that they own.
+        """Load the user that the form is about into ``self.user``, and their objects into
+        ``objects``.
 
-        Raise ``Failure`` without MANAGE rights.
+        Raises ``Failure`` unless the logged-in user may manage that user.
         """
         self.user = self.viewer.call().load_authorized(User, self.id, Right.MANAGE)
         self.objects = await belongings(self.viewer, self.id)

@@ -1,4 +1,8 @@
-"""Console forms for security groups and their rules. The API replaces all rules together."""
+"""Console forms for security groups and their rules. The API replaces all rules together.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it. ``item`` identifies the rule to edit, and is -1 for a new rule.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +70,11 @@ class NewGroup(Form):
         yield Field("PORTS", "Allow", options=_OPEN_PORTS, supplies=("RULE[0]/RANGE",))
 
     def call(self) -> ApiCall:
-        """Build the call that creates the group. A preset opens its TCP ports and all outbound."""
+        """Build the call that creates the security group.
+
+        If ports were chosen, its rules allow inbound TCP to them, and all outbound traffic.
+        Otherwise it has no rules.
+        """
         group = self.template("NAME", "DESCRIPTION")
         if ports := self.values["PORTS"]:
             group.add("RULE", Vector({"RULE_TYPE": "INBOUND", "PROTOCOL": "TCP", "RANGE": ports}))
@@ -155,7 +163,10 @@ class Rule(_OfRule):
         yield Field("NETWORK_ID", "Network", default=network, options=options)
 
     def call(self) -> ApiCall:
-        """Build the call that saves the rule, keeping its items that the form does not cover."""
+        """Build the call that adds or replaces the rule.
+
+        Attributes unknown to the form are kept.
+        """
         labels = {
             key: value for key, value in self.rule.items() if key not in {*_ASKED, "IP", "SIZE"}
         }
