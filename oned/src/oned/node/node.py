@@ -1,6 +1,9 @@
 """Creates and wires the parts of a node, and provides their public interface.
 
 Everything here runs on the event loop.
+
+A *node* is one server's Raft state machine (the *core*), with its database and peer connections.
+The zone's *level* is the version of its stored formats.
 """
 
 from __future__ import annotations
@@ -425,10 +428,14 @@ class Node:
         await self.wait_until_mirrored()
 
     async def _confirm_read(self) -> None:
-        """Wait until a read of the local tables is linearizable. Raises like ``read_barrier``.
+        """Wait until a read of the local tables is linearizable.
 
         A leader uses its lease or a round of heartbeats. A follower asks the leader for the read
         index, and waits until that is applied.
+
+        Raises:
+            NotLeader: no leader confirmed the read, or the database has failed.
+            Busy: too many reads are waiting, or this server is too far behind.
         """
         now = self._now()
         core = self._replica.core
@@ -493,7 +500,9 @@ class Node:
         return is_accepted
 
     def lagging(self, level: int) -> tuple[str, ...]:
-        """Return the names of the members that lack support for a zone level, or a connection."""
+        """Return the names of the members that do not support the zone level ``level``, or are
+        not connected.
+        """
         return self._levels.lagging(level)
 
     def level_change(self) -> asyncio.Future[None] | None:
@@ -501,7 +510,10 @@ class Node:
         return self._levels.change
 
     def follower(self, server_id: ServerId) -> Follower | None:
-        """Return a follower's lag and silence; None if unknown, or if this server does not lead."""
+        """Return a follower's lag in log entries, and the seconds since its last reply.
+
+        Return None if the follower is unknown, or this server does not lead.
+        """
         return self._report.of_follower(server_id)
 
     def troubles(self) -> list[str]:
@@ -509,7 +521,10 @@ class Node:
         return list(self._report.of_troubles())
 
     async def reset_server(self, server_id: ServerId) -> None:
-        """Send a server a new snapshot, regardless of its log."""
+        """Request that a follower be sent a new snapshot, regardless of its log.
+
+        Do not wait for the transfer.
+        """
         self._replica.core.force_snapshot(server_id)
         self._steps.schedule()
 
@@ -535,7 +550,9 @@ class Node:
             self.observers.changed(applied.rows)
 
     def _installed(self) -> None:
-        """After a snapshot, reload the zone's history, redo handshakes and notify observers."""
+        """After a snapshot is installed, reload the zone's history ID, repeat all handshakes and
+        notify observers.
+        """
         self.lineage.read_history()
         self._peer_handler.meet_again()
         self.observers.installed()

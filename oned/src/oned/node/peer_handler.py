@@ -124,7 +124,10 @@ class PeerHandler:
         return self._settings.relocated(self._replica.core.configuration)
 
     def _addresses(self, peer: str) -> whereabouts.Addresses:
-        """Return the configured addresses of this server and ``peer``, which handshakes compare."""
+        """Return the configured addresses of this server and ``peer``, which handshakes compare.
+
+        The result is empty while this server's database is not the one registered for it.
+        """
         disk = self._replica.store.state.disk
         return whereabouts.believed(self._members(), own=self._settings.name, disk=disk, peer=peer)
 
@@ -165,9 +168,11 @@ class PeerHandler:
         return True
 
     def _check_peer(self, link: Link) -> None:
-        """Check an admitted peer's lineage, and report it to membership, fitness and Raft.
+        """Run the lineage check on an admitted peer, and tell Raft that the peer is reachable.
 
-        This does nothing while the database is unusable.
+        A member that has another database, or fails the check, also has its replication progress
+        reset. The peer is sent this server's health report if it needs one. Does nothing while the
+        database is unusable.
         """
         if self._status.trouble is not None:
             return

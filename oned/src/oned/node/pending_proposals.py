@@ -45,7 +45,13 @@ class Propose(Protocol):
 
     def __call__(
         self, change: Change, *, term: Term, configuration: Configuration | None = None
-    ) -> asyncio.Future[None]: ...
+    ) -> asyncio.Future[None]:
+        """Queue a change for the Raft log, and return a future that is done once it is applied
+        here.
+
+        This server must lead in ``term``. ``configuration`` is the new set of members, if that
+        changes.
+        """
 
 
 class Proposal(Struct, eq=False):
@@ -97,10 +103,11 @@ class PendingProposals:
         return done
 
     def is_gathering(self, now: float) -> bool:
-        """Return True if the next batch should wait to grow, and reset the count of arrivals.
+        """Return True if the queued proposals should be held back, so that more can join their
+        batch.
 
-        It should if several proposals have arrived since the last call, within the limits
-        ``GATHER_ENTRIES`` and ``GATHER_SECONDS``.
+        That is so if several have arrived since the last call of this method, fewer than
+        ``GATHER_ENTRIES`` are queued, and the oldest is younger than ``GATHER_SECONDS``.
         """
         arrivals = self._arrivals
         self._arrivals = 0
@@ -160,9 +167,12 @@ class PendingProposals:
         commit: Callable[[float], None],
         term_at: Callable[[Index], Term | None],
     ) -> None:
-        """Resolve the proposals of applied entries, and pass each one's latency to ``commit``.
+        """Resolve the proposals whose log entries, ``first`` to ``last`` inclusive, were just
+        applied.
 
-        ``term_at`` returns the term of an applied entry, or None once it is purged.
+        Those whose index is in ``rejected`` fail with that error. ``commit`` is called with the
+        latency of each proposal, except undecided ones. ``term_at`` returns the term of an applied
+        entry, or None once it is purged.
         """
         if self._undecided:
             self._decide(first, last, rejected, term_at)
@@ -183,9 +193,11 @@ class PendingProposals:
         rejected: dict[Index, Rejected],
         term_at: Callable[[Index], Term | None],
     ) -> None:
-        """Resolve proposals that were in the log when leadership was lost.
+        """Resolve the undecided proposals at the applied indexes ``first`` to ``last``, inclusive.
 
-        Index and term identify an entry. If the applied one has another term, ours cannot commit.
+        If the applied entry has the proposal's term, it is that proposal, which succeeds unless it
+        is in ``rejected``. Otherwise the proposal fails with ``NotLeader``, or with
+        ``OutcomeUnknown`` if the entry was already purged.
         """
         for index in [i for i in self._undecided if first <= i <= last]:
             term = term_at(index)

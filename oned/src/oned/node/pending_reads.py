@@ -90,7 +90,11 @@ class PendingReads:
         return self._loop.create_future()
 
     def release(self, leadership: Leadership | None, applied: Index) -> None:
-        """Release the reads that are ready, or fail all if leadership was lost."""
+        """Release each of the leader's reads whose heartbeat round is answered and whose index is
+        applied.
+
+        If ``leadership`` is None, they all fail with ``NotLeader``. Index reads are not affected.
+        """
         if not self._reads:
             return
         waiting = self._reads

@@ -122,7 +122,11 @@ class Recovery:
             backup.write_whole(self._superseded, text.encode())
 
     def replace(self, error: ForeignDatabase) -> None:
-        """Replace the database, even if it was already closed as superseded."""
+        """Step down, and start replacing the database with an empty one. The old file is kept.
+
+        This also works if the database was closed because the zone was rebuilt without this server.
+        It does nothing during another recovery.
+        """
         if isinstance(self._status.trouble, Superseded):
             self._status.database_works()
         self.begin(error)

@@ -61,7 +61,10 @@ class Removal:
         return f"{self._replica.store.state.disk} {self._lineage.history}"
 
     def link_closed(self, link: Link) -> None:
-        """Record the removal if that is why the peer closed the connection."""
+        """If the peer closed ``link`` because this server was removed, mark this server as removed.
+
+        That writes a marker file beside the database, and calls the ``changed`` callback.
+        """
         hello = link.hello
         core = self._replica.core
         if self.is_removed or not link.was_closed_for(not_a_member(self._name)):
