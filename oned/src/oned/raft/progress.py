@@ -1,4 +1,9 @@
-"""A leader's view of one other server's log."""
+"""A leader's view of one other server's log.
+
+The leader first *probes*: it sends one append request at a time, until it finds where the logs
+match. Then it pipelines requests. If the entries that the server lacks are compacted, it waits for
+a snapshot.
+"""
 
 from __future__ import annotations
 
@@ -70,7 +75,11 @@ class Progress:
         return self.flow is Flow.REPLICATE and len(self.inflight) < WINDOW
 
     def sent(self, last: Index) -> None:
-        """Record that the entries up to ``last`` were sent."""
+        """Record that a request with the entries up to ``last`` is in flight.
+
+        While probing, this blocks further requests. Otherwise it advances ``next``, the index to
+        send next.
+        """
         if self.flow is Flow.PROBE:
             self.probing = True
         elif last >= self.next:
@@ -78,7 +87,9 @@ class Progress:
             self.next = Index(last + 1)
 
     def succeeded(self, match: Index) -> None:
-        """Record that the server has everything up to ``match``."""
+        """Record that the server has all entries up to ``match``, and switch from probing to
+        pipelining.
+        """
         self.match = max(self.match, match)
         self.next = max(self.next, Index(self.match + 1))
         while self.inflight and self.inflight[0] <= match:
@@ -88,10 +99,11 @@ class Progress:
             self.probing = False
 
     def refused(self, rejected: Index, common: Index) -> bool:
-        """Record that the server rejected an append after ``rejected``, and probe at ``common``.
+        """Handle a rejected append request: go back in the log, start probing, and return True.
 
-        Returns:
-            False if the rejection is stale.
+        ``rejected`` is that request's ``prev_index``, and ``common`` is the last index at which the
+        logs may match. Change nothing and return False if the rejection is stale, or a snapshot is
+        awaited.
         """
         if self.flow is Flow.SNAPSHOT or rejected <= self.match:
             return False

@@ -99,9 +99,10 @@ class Reads:
         return bool(self._answers)
 
     def sent(self, now: float, *, retry_seconds: float, patience_seconds: float) -> int:
-        """Start a read index request for all waiting reads, and return its question's number.
+        """Record a new read index request for all waiting reads, and return its question's number.
 
-        It is due again every ``retry_seconds``, and fails after ``patience_seconds``.
+        The caller sends the request. It is due for a retry after ``retry_seconds``, and fails after
+        ``patience_seconds``.
         """
         self.outstanding = self.put(now)
         self._give_up_at = now + patience_seconds
@@ -126,7 +127,12 @@ class Reads:
         self.deadline = self._give_up_at = NEVER
 
     def answer(self, number: int, index: Index) -> None:
-        """Record an answer: the question's reads must wait until ``index`` is applied."""
+        """Record the leader's answer to question ``number``: its reads may proceed once ``index``
+        is applied.
+
+        This covers all earlier questions too. An answer to an unknown or already answered question
+        is ignored.
+        """
         questions = self._questions
         if not questions or not questions[0][0] <= number <= questions[-1][0]:
             return  # a duplicate, too old, or from a previous run of this server

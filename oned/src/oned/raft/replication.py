@@ -2,6 +2,9 @@
 
 Heartbeats are numbered in *rounds*. A round that a quorum answers proves that this server still led
 when the round began. Messages are sent by adding them to ``state.outbox``.
+
+A new leader appends an empty entry, the *no-op*, and serves reads only after applying it. For a
+short time after a confirmed round, the *lease*, no other leader can be elected.
 """
 
 from __future__ import annotations
@@ -18,7 +21,10 @@ from oned.raft.types import Entry, Proposal, Role
 
 
 def begin(state: State, now: float) -> None:
-    """Become the leader after an election: append the term's no-op, and start replicating."""
+    """Become the leader after an election: append the term's no-op, and start replicating.
+
+    Reads that still wait for a read index from the former leader fail.
+    """
     state.role = Role.LEADER
     state.leader_id = state.server_id
     state.reads.give_up()  # waiting follower reads must be repeated as leader reads
@@ -108,7 +114,11 @@ def answer_questions(state: State, leadership: Leadership) -> None:
 
 
 def continue_reads(state: State, leadership: Leadership, now: float) -> None:
-    """Start the round that reads wait for, if the last is confirmed; answer confirmed requests."""
+    """Advance the reads that wait for proof of leadership.
+
+    If they need a new round, and a quorum has answered the current one, start the new round. Then
+    reply to the followers' read index requests whose round is confirmed.
+    """
     if leadership.round_wanted > leadership.round == leadership.quorum_round:
         heartbeat(state, leadership, now)
     answer_questions(state, leadership)
@@ -159,7 +169,10 @@ def advance_commit(state: State, leadership: Leadership, now: float) -> None:
 
 
 def tell_commit(state: State, leadership: Leadership) -> None:
-    """Send the commit index to the followers that were sent all entries, but not this index."""
+    """Send a heartbeat with the commit index to each follower that has not been sent that index.
+
+    Followers with unsent entries are skipped, because their next append request carries it.
+    """
     leadership.tell_commit_at = NEVER
     state.outbox.extend(
         leadership.heartbeat_to(peer, state.commit) for peer in leadership.untold(state.commit)
@@ -167,7 +180,11 @@ def tell_commit(state: State, leadership: Leadership) -> None:
 
 
 def continue_transfer(state: State, leadership: Leadership) -> None:
-    """Send the successor TimeoutNow, once it has the whole log."""
+    """Send TimeoutNow to the target of a leadership transfer, if it has all log entries.
+
+    That message makes it start an election. Do nothing without a transfer, or if it was already
+    sent.
+    """
     transfer = leadership.transfer
     if transfer is None or transfer.told:
         return

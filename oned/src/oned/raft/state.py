@@ -1,4 +1,8 @@
-"""The state of one server's Raft core. The other modules have the logic that changes it."""
+"""The state of one server's Raft core. The other modules have the logic that changes it.
+
+A *solo* server runs alone, without elections. A server is *initialised* once its database holds the
+zone's data. A *configuration* is the list of members.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +60,11 @@ class State:
         random: Callable[[], float],
         now: float,
     ) -> None:
+        """Start as a follower, or as a solo server, from the stored term, vote and log.
+
+        ``applied`` is the last applied index. For one election timeout, the server refuses other
+        candidates, because it may have promised that to a leader before its restart.
+        """
         self.server_id = server_id
         self.term = hard_state.term
         self.voted_for = hard_state.voted_for
@@ -107,9 +116,11 @@ class State:
 
     @property
     def serving(self) -> bool:
-        """Whether this server may serve calls: it leads, or follows a known leader.
+        """Whether this server may serve API calls.
 
-        A leader's tables are complete once its own no-op is applied (paper, section 8).
+        A solo server always may, and a candidate never. A follower must be initialised and know its
+        leader. A leader must have applied the empty entry that begins its term, so that its tables
+        are complete (paper, section 8).
         """
         if self.role is Role.LEADER:
             assert self.leadership is not None
@@ -142,19 +153,27 @@ class State:
 
     @property
     def campaign_at(self) -> float:
-        """When to start an election: at the deadline, or later while votes are being synced."""
+        """The time at which to start an election: ``election_deadline``, possibly extended.
+
+        If this server has voted in an election that may still be won, ``disk_delay`` is added, so
+        that slow disks can store the votes.
+        """
         return self.election_deadline + (self.disk_delay if self.awaits_votes else 0.0)
 
     def is_bound(self, now: float) -> bool:
-        """Whether this server must refuse other candidates, because it has a leader."""
+        """Return True if this server must refuse candidates because a leader may still be active.
+
+        That is so while it leads, and for a short time after a leader's message or its own start.
+        """
         if self.leadership is not None or now < self.promised_until:
             return True
         return self.hurried_until == NOT_YET and now < self.last_contact + self.options.loyalty
 
     def wait_for_leader(self, now: float, *, patiently: bool = False) -> None:
-        """Pick a new random election deadline.
+        """Restart the election timer with a random timeout.
 
-        ``patiently`` forces the full timeout and adds ``disk_delay``, so that an election in
+        The timeout is short for a while after the leader's process was seen to end. ``patiently``
+        forces the full timeout and makes ``campaign_at`` add ``disk_delay``, so that an election in
         progress can be won even with slow disks.
         """
         self.awaits_votes = patiently

@@ -33,17 +33,19 @@ class Options:
 
     @property
     def lease(self) -> float:
-        """For how long a voter that has heard a new round votes for no other candidate.
+        """The seconds after a new heartbeat during which a voter votes for no other candidate.
 
-        Each heartbeat renews the lease, and its replies may take a third of the interval. When the
-        leader's process is known to have ended, an election waits only for the rest of the lease.
+        The leader relies on this *lease* to serve reads by itself. Each heartbeat renews it, and
+        the replies may take a third of the interval. When the leader's process is known to have
+        ended, an election waits only for the rest of the lease.
         """
         return min(1.5 * self.heartbeat, self.election_timeout)
 
     @property
     def loyalty(self) -> float:
-        """For how long a voter ignores candidates after any message from a leader that is not gone.
+        """The seconds after any message from its leader during which a voter ignores candidates.
 
-        It outlasts one lost heartbeat, so that a server that is cut off finds no supporter.
+        This does not apply once the leader's process is known to have ended. It outlasts one lost
+        heartbeat, so that a server that is cut off finds no supporter.
         """
         return min(2 * self.heartbeat, self.election_timeout)

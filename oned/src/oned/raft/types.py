@@ -92,8 +92,10 @@ class Configuration:
         return self.with_member(replace(member, voter=True, disk=disk))
 
     def demoted(self, server_id: ServerId) -> Configuration:
-        """Return a copy in which a member that lost its database is a learner, without a disk
-        ID.
+        """Return a copy in which the member ``server_id`` is a non-voting learner, bound to no
+        database.
+
+        This is for a member that has lost its database, and with it its votes and log.
         """
         member = self.get(server_id)
         assert member is not None

@@ -33,7 +33,11 @@ class Write:
 
     @property
     def must_sync(self) -> bool:
-        """Whether the transaction carries something that cannot be replayed from the log."""
+        """Whether the transaction needs an fsync: it changes the term, the vote or the log's
+        entries.
+
+        One that only applies entries can be replayed from the log.
+        """
         return self.hard_state is not None or bool(self.entries) or self.truncate_from is not None
 
 
@@ -55,7 +59,9 @@ class Writes:
 
     @property
     def is_under_way(self) -> bool:
-        """Whether a transaction was taken, and has not ended yet."""
+        """Whether a transaction is in progress: ``take`` has returned it, and ``ended`` was not
+        called yet.
+        """
         return self._under_way is not None
 
     @property

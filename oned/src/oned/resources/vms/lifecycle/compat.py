@@ -82,7 +82,11 @@ def operation(run: Run) -> OpenOperation | None:
 
 
 def order(run: Run, row: OpenOrder) -> OpenOrder:
-    """Return an order with only the fields of 0.2, and that release's event name as its purpose."""
+    """Return a copy of the order ``row`` with only the fields that release 0.2 stores.
+
+    Its ``purpose`` becomes 0.2's name for the event that caused it, such as POWEROFF or
+    RECOVER_SUCCESS.
+    """
     kind = run.current.kind
     verdict = run.current.verdict
     purpose = _VERDICTS[verdict] if verdict >= 0 else _PURPOSES.get(kind, kind.upper())

@@ -99,8 +99,10 @@ class Step:
         return handler
 
     def shown_as(self, state: Shown, *, fails_to: Shown = None) -> Step:
-        """Return a copy of an inherited step, with other VM states for while it runs and if it
-        fails.
+        """Return a copy of this step with other VM states, for a subclass that inherits it.
+
+        The VM is in ``state`` while the step runs, and in ``fails_to`` after it fails. None leaves
+        the VM's state unchanged.
         """
         return replace(self, state=state, fails_to=fails_to)
 
@@ -115,12 +117,15 @@ def step(
     seconds: int | Callable[[Call], int] = COMMAND_SECONDS,
     fails_to: Shown = None,
 ) -> Callable[[Callable[[Any, Run], Work]], Step]:
-    """Declare a method that builds the work of an order.
+    """Return a decorator that turns a method into a ``Step``.
+
+    The method returns what the host must do.
 
     Args:
-        state: the VM's state while the order is open.
-        on: the placement whose host gets it, or a function of the operation that returns it.
-        seconds: its timeout.
+        state: the VM's state while the order is open. None keeps the current one.
+        on: which of the VM's hosts gets the order, by default its current one; or a function of the
+            operation that returns this role.
+        seconds: the order's timeout.
         fails_to: the VM's state if the handler returns ``FAIL``.
     """
     return lambda work: Step(work, state, on, seconds, fails_to)
@@ -199,7 +204,8 @@ class Operation(Struct):
     def recover(self, run: Run, /, *, success: bool) -> Next:
         """Return how to continue after ``onevm recover --success`` or ``--failure``.
 
-        By default, store the administrator's choice in ``run.verdict``, and inspect the host.
+        By default, store ``success`` in ``run.verdict``, and return ``INSPECT``. The engine then
+        replaces the step's order with one that asks the host whether the guest runs.
         """
         run.verdict = success
         return Outcome.INSPECT
@@ -215,7 +221,11 @@ class Operation(Struct):
         """
 
     def wants_guest(self, run: Run, /) -> bool:
-        """Whether a guest that is lost with its host should boot again after this operation."""
+        """Return True if the guest should be booted after this operation, in case its host fails
+        meanwhile.
+
+        By default, that is so if the operation began in RUNNING or UNKNOWN.
+        """
         return run.began_in in (State.RUNNING, State.UNKNOWN)
 
     def may_change_host(self, _run: Run, /) -> bool:
@@ -223,9 +233,12 @@ class Operation(Struct):
         return True
 
     def redirect(self, _run: Run, _fenced: set[Role], _is_portable: bool, /) -> Next | None:
-        """Return how to continue when some of the operation's hosts are fenced (forced off).
+        """Return the step or outcome with which to continue after some of the VM's hosts were
+        forced off.
 
-        The default, None, waits for them. A VM is portable if another host can take over its files.
+        ``_fenced`` has their roles, such as a migration's source or target. ``_is_portable`` is
+        True if another host can take over the VM's files. The default returns None, which means to
+        wait for those hosts.
         """
         return None
 
