@@ -3,6 +3,9 @@
 A *dependency* is an object that users also need access to, such as a template's image. A *selector*
 is an ACL rule's number for one user, one group or everybody. A *closed* (private) network cannot be
 used through rules for its cluster, such as those of VDCs.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it. *Notes* are sentences that the dialog shows.
 """
 
 from __future__ import annotations
@@ -47,8 +50,9 @@ _NOUNS: dict[type[PoolObject], str] = {
 def chmod(
     model: type[PoolObject], oid: int, *, group: bool | None = None, others: bool | None = None
 ) -> ApiCall:
-    """Build the call that grants or revokes USE for the group and for others; None keeps it.
+    """Build the API call that changes an object's USE permission for its group and for others.
 
+    For ``group`` and ``others``, True grants USE, False revokes it, and None changes nothing.
     Revoking also removes MANAGE, with which USE could be granted again.
     """
     bits = {None: (KEEP, KEEP, KEEP), True: (1, KEEP, KEEP), False: (0, 0, KEEP)}
@@ -81,12 +85,21 @@ class _Share(Form):
 
     @cached_property
     def _can_close(self) -> bool:
-        """Whether the object is a network but no reservation, and the zone supports closing it."""
+        """Whether the object is a network that can be closed.
+
+        A network reserved from another cannot be, nor any in a zone that does not support closing
+        yet.
+        """
         is_plain_network = isinstance(self._target, Network) and not self._target.is_reservation
         return is_plain_network and self.viewer.call().has(CLOSED.level)
 
     def _admitted_by_rules(self, *, is_private: bool) -> set[int]:
-        """Return the selectors that ACL rules alone would admit, given ``is_private``."""
+        """Return the selectors that could use the object through ACL rules, ignoring its
+        permissions.
+
+        ``is_private`` says whether to treat the object as closed. Its owner and administrators are
+        left out.
+        """
         unshared = Access(group=False, everybody=False, is_private=is_private)
         return set(audience.of(self.viewer.call(), self._target, unshared))
 
@@ -277,9 +290,11 @@ class _Share(Form):
         return chmod(self.MODEL, self.id, group=group, others=others)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Close or open the network if needed, and share the ticked dependencies.
+        """After the ``chmod`` of the object ``answer``, make the remaining API calls with ``send``.
 
-        Returns notes on the dependencies that remain unusable.
+        They close or open a network if needed, and share the ticked dependencies: with the group if
+        that was chosen, and otherwise with everybody. Returns notes on the dependencies that remain
+        unusable.
         """
         if not hasattr(self, "_needs"):  # A repeated submit that found its receipt has not loaded.
             await self.load()

@@ -2,6 +2,8 @@
 
 The API accepts any combination, since some routed setups need an unusual one. In a form, an
 inconsistent one is treated as a typo.
+
+A ``Span`` is such a range: its first address, its size, and its subnet if known.
 """
 
 from __future__ import annotations
@@ -23,9 +25,9 @@ class Start(types.Type[tuple[Address, int | None]]):
     """An address, and a prefix length if one follows it."""
 
     def parse(self, text: str) -> tuple[Address, int | None]:
-        """Parse ``ADDRESS[/LENGTH]`` into the address and the length or None.
+        """Parse ``ADDRESS[/LENGTH]``, and return the address and the prefix length or None.
 
-        Raise ``BadValue``.
+        Raises ``BadValue`` if the text is invalid.
         """
         address, slash, length = types.bare(text).partition("/")
         try:
@@ -69,10 +71,11 @@ class Span:
 
     @classmethod
     def within(cls, subnet: Subnet, start: Address, gateway: Address | None, size: int) -> Span:
-        """Return ``size`` addresses of a subnet from ``start``, skipping a gateway at the front.
+        """Return a range of ``size`` addresses that begins at ``start``, in ``subnet``.
 
-        With a ``size`` below 1, the range extends to the subnet's last usable address, without a
-        gateway there, and has at most ``IP6_SIZE_MAX`` addresses.
+        The start moves forward past the subnet's network address and ``gateway``, if it falls on
+        them. If ``size`` is below 1, the range ends at the subnet's last usable address, or before
+        it if that is the gateway, and has at most ``IP6_SIZE_MAX`` addresses.
         """
         hosts = _hosts(subnet)
         first = max(int(start), hosts.start)

@@ -1,4 +1,8 @@
-"""Console forms that create a VM template from a few answers, or edit one as text."""
+"""Console forms that create a VM template from a few answers, or edit one as text.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
+"""
 
 from __future__ import annotations
 

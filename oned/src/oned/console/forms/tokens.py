@@ -1,4 +1,7 @@
-"""Console forms for API login tokens, which users need if a password is not enough or absent."""
+"""Console forms that create and delete API login tokens.
+
+Users need a token for the API if they have no password, or if their group requires a second factor.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ class NewToken(Form):
     REHEARSES = False
 
     def fields(self) -> Iterator[Field]:
-        """Ask for a lifetime that the user's driver allows. The page fills in the hidden token."""
+        """Yield a field for the token's lifetime, and a hidden one for the browser-generated token.
+
+        Only lifetimes that the user's authentication driver allows are offered.
+        """
         longest = TIME_MAX.get(self.viewer.call().load(User, self.viewer.uid).driver)
         options = [
             Option(str(seconds), label)

@@ -1,4 +1,9 @@
-"""Console forms that take, configure and restore a VM's backups."""
+"""Console forms that take, configure and restore a VM's backups.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it. An incremental *chain* is a full backup followed by *increments*, each of which
+is a restore point.
+"""
 
 from __future__ import annotations
 
@@ -46,10 +51,10 @@ class BackUp(VmForm):
         return notes
 
     def call(self) -> ApiCall:
-        """Build the call that starts a backup.
+        """Build the call that starts a backup of the VM.
 
-        For a user without that right, the call schedules a backup for now instead. In that case,
-        raises ``Failure`` if the VM's state allows none.
+        If the user may not start backups directly, the call adds a scheduled backup that is due
+        now. In that case this raises ``Failure`` if the VM's state does not allow a backup.
         """
         datastore = self.number("DATASTORE_ID")
         reset = self.flag("RESET")

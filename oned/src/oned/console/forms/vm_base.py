@@ -35,13 +35,17 @@ class VmForm(Form):
 
     @cached_property
     def vm(self) -> Vm:
-        """The VM as it is stored. Its encrypted attributes must not be shown."""
+        """The form's VM, as it is stored. Raises ``Failure`` unless the user may use it.
+
+        Its encrypted attributes are not masked, so do not show them.
+        """
         return self.viewer.call().load_authorized(Vm, self.id, Right.USE, lock=False)
 
     def device(self, name: str, *others: str) -> Vector:
-        """Return the VM's disk or NIC whose ``<name>_ID`` equals ``item``, or raise ``Failure``.
+        """Return the VM's disk or NIC that the form is about, whose ID is ``self.item``.
 
-        The vectors called ``name`` are searched, and then those called ``others``.
+        ``name`` is "DISK" or "NIC". ``others`` are further vector attributes to search, such as
+        "NIC_ALIAS". Raises ``Failure`` if the VM has no such device.
         """
         for device in (vector for kind in (name, *others) for vector in self.vm.spec.vectors(kind)):
             if device.get(f"{name}_ID") == str(self.item):
@@ -78,7 +82,11 @@ def disk_name(disk: Mapping[str, str]) -> str:
 
 
 def exclusions(placement: Json) -> str:
-    """Return sentences that say why hosts cannot take a VM, from a ``views.vms.placement``."""
+    """Return a text that says why hosts cannot take a VM.
+
+    ``placement`` is the scheduler's dry run, as ``views.vms.placement`` returns it. If it excludes
+    no host, its notes are returned instead.
+    """
     reasons = []
     for exclusion in placement["excluded"]:
         first = exclusion["hosts"][0]["name"]

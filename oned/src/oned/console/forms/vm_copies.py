@@ -1,4 +1,8 @@
-"""Console forms that copy a VM to another VM or a template, or one of its disks to an image."""
+"""Console forms that copy a VM to another VM or a template, or one of its disks to an image.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it. ``item`` is a disk's ID. *Notes* are sentences that the dialog shows.
+"""
 
 from __future__ import annotations
 

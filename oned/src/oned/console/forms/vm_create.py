@@ -2,6 +2,9 @@
 
 The call sends only the attributes that the user changes or the template lacks, as the ``extra``
 template.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
 """
 
 from __future__ import annotations
@@ -268,9 +271,11 @@ class CreateVm(Form):
                 yield Vector(kept | {"NETWORK_ID": str(self.number(name))})
 
     def _add_context(self, extra: Template) -> None:
-        """Add CONTEXT and SSH_PUBLIC_KEY to ``extra``, if the template's need overriding.
+        """Add to ``extra`` the CONTEXT with which the guest configures its NICs and SSH keys.
 
-        They let the guest configure its NICs and SSH keys. A VM cannot get a context later.
+        CONTEXT is added only if it differs from the template's. Entered keys that differ from the
+        account's are also added, as SSH_PUBLIC_KEY. This must happen at creation, because a VM
+        cannot get a context later.
         """
         stored = self.source.template.vector("CONTEXT") or Vector()
         context = dict(stored)
