@@ -119,9 +119,10 @@ def _of_copies(archive: Section | None, standby: Section | None) -> Iterator[Fin
 
 
 def _of_federation(federation: Section) -> Iterator[Finding]:
-    """Yield a finding if this is a restored master that waits, or a slave that is out of date.
+    """Yield a finding if this zone is a federation's blocked master, or an outdated slave.
 
-    A slave is out of date if its master does not answer, or is far ahead.
+    A master is blocked while it cannot finish its recovery from a backup. A slave is outdated if
+    its master does not answer, or is far ahead.
     """
     if reason := federation.get("waiting"):
         text = f"This restored master changes no shared object yet: {reason.rstrip('.')}"

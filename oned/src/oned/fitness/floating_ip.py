@@ -123,15 +123,19 @@ class Segment:
         }
 
     def is_reachable(self, name: str) -> bool:
-        """Return True if a server, or the leader that answers it, has contact with a majority."""
+        """Return True if the server ``name`` is on the same network as a majority of the voters.
+
+        That is so if it exchanges frames with a majority, or gets answers from a leader that does.
+        """
         anchors = {name, self.views[name].reaches} & self.views.keys()
         return any(self.is_majority(self.contacts(anchor)) for anchor in anchors)
 
     def lost_peers(self, name: str) -> set[str]:
-        """Return the servers with which ``name`` should have contact, but has none.
+        """Return the servers with which ``name`` should exchange frames, but does not.
 
-        Contact is expected if there was some earlier, or if both are in the address's subnet and
-        the peer is reachable.
+        Contact is expected if there was some earlier, or if both are in the floating IP's subnet
+        and the peer is connected to a majority. Only peers that have been asking for several rounds
+        count.
         """
         own = self.views[name]
         return {
@@ -249,8 +253,9 @@ class AddressWatch:
     def judge(self, now: float, peers: Mapping[str, View], roles: Roles) -> str:
         """Store the peers' views, and return this server's impairment as a phrase, or "" if none.
 
-        Also update ``is_missing`` and the timers. A failure that this server had as the leader is
-        remembered, and still returned for ``REMEMBER_SECONDS``.
+        It also tracks how long each fault has lasted, and sets ``is_missing`` if this server leads
+        but has not got the address in time. A failure that this server had as the leader is still
+        returned until no leader has failed for ``REMEMBER_SECONDS``.
         """
         self._peers = peers
         self._has_worked |= any(view.reaches == self._server for view in peers.values())
@@ -261,7 +266,9 @@ class AddressWatch:
         self._since = {}
 
         def has_lasted(condition: str, seconds: float) -> bool:
-            """Note that a condition holds now, and return whether it has held for this long."""
+            """Record that ``condition`` holds now, and return True if it has held for
+            ``seconds``.
+            """
             self._since[condition] = earlier.get(condition, now)
             return now - self._since[condition] >= seconds
 
@@ -278,10 +285,11 @@ class AddressWatch:
         return verdict or self._failure
 
     def outage(self, leader: str) -> str:
-        """Return a sentence saying that the leader lacks the address, or "".
+        """Return a message if the leader lacks the floating IP, and otherwise "".
 
-        There is one if this server leads and its hook has not added the address in time, or if it
-        has failed as the leader before and ``leader`` lacks the address now.
+        Only two servers report that: the leader itself, if its hook has not added the address in
+        time, and a server whose own address failed when it last led. The message names the present
+        holder, if any.
         """
         successor = self._peers.get(leader)
         if not self.is_missing and not (self._failure and successor and not successor.holds):

@@ -189,8 +189,9 @@ def impairing(findings: Iterable[Finding]) -> list[Finding]:
 
 
 def cause(finding: Finding) -> str:
-    """Return the name of the impairment whose rate limit a transfer for ``finding`` counts
-    against.
+    """Return the name under which a leadership transfer for ``finding`` is rate-limited.
+
+    That is the impairment's own name, or that of a related impairment with which it shares a limit.
     """
     return ALL[finding.name].counts_as or finding.name
 

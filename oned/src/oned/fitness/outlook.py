@@ -53,8 +53,9 @@ def _of_zone(zone: Overview) -> list[Concern]:
 def combine(views: Sequence[Overview]) -> Overview:
     """Return the first view, with each server's problems filled in from the other views.
 
-    A server's own view is preferred. If the first view has it as unreachable, its impairments are
-    copied too, but it stays unreachable: it runs, but is cut off.
+    What a server reports about itself is preferred. A server that is unreachable in the first view,
+    but has a view of its own, is running but cut off: it gets its own problems and impairments, and
+    stays marked as unreachable.
     """
     own = {
         server.name: server
@@ -71,7 +72,11 @@ def combine(views: Sequence[Overview]) -> Overview:
     }
 
     def completed(server: Server) -> Server:
-        """Return ``server`` with its problems from the best view, and impairments if cut off."""
+        """Return ``server`` with the problems from its own view, or else from another view.
+
+        An unreachable server is completed only from its own view, which then also supplies its
+        impairments.
+        """
         itself = own.get(server.name)
         if server.state is not State.UNREACHABLE:
             return replace(

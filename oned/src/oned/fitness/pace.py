@@ -80,16 +80,21 @@ class CpuProbe(Probe[float]):
         self._wakeups.append(_Wakeup(self._now(), max(late, 0.0), used))
 
     def facts(self) -> float | None:
-        """Return the higher mean timer delay of the last two periods, or None without samples."""
+        """Return how late timers fire, in seconds, or None without recent samples.
+
+        The delay is averaged over each of the last two windows of ``PERIOD_SECONDS``, and the
+        higher mean is returned.
+        """
         return max(
             (fmean([wakeup.late for wakeup in period]) for period in self._periods() if period),
             default=None,
         )
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
-        """Yield a ``CPU`` finding if timers were far later than a peer's in the last two periods.
+        """Yield a ``CPU`` finding if timers fire far later here than on the fastest peer.
 
-        Delays that the server's own work explains do not count.
+        That must hold in each of the last two windows of ``PERIOD_SECONDS``. Delays that the
+        server's own CPU use explains do not count.
         """
         delay = min(_unexplained(period) for period in self._periods())
         if delay >= LATE_SECONDS and (comparison := _slower(delay, peers)):
@@ -105,7 +110,7 @@ class CpuProbe(Probe[float]):
 
 
 def _unexplained(wakeups: Sequence[_Wakeup]) -> float:
-    """Return the mean delay, or 0 if the server's own work explains it."""
+    """Return the timers' mean delay in seconds, or 0 if the server's own CPU use explains it."""
     late = sum(it.late for it in wakeups)
     used = sum(it.used for it in wakeups)
     return late / len(wakeups) if late > OWN_WORK * used else 0.0

@@ -51,7 +51,8 @@ class Voter:
 def successors(others: Sequence[Voter]) -> list[str]:
     """Return the voters that have the whole log, and could be elected without the leader's vote.
 
-    A voter whose disk the leader cannot time counts if the successor has contact with it.
+    A candidate can count on the voters that have synced the whole log. It can also count on a voter
+    that gets no entries from the leader, if the two are in contact.
     """
     needed = (len(others) + 1) // 2 + 1
     synced = [voter for voter in others if voter.has_log and voter.gets_entries]
@@ -81,18 +82,18 @@ class DiskComparison:
         self._slowest_at = NOT_YET
 
     def judge(self, now: float, *, began: float, syncs: float, has_successor: bool) -> Verdict:
-        """Return whether a leader that waits for its disk should wait on, test or step down.
+        """Return what a leader that is waiting for its disk should do next.
 
-        Call it repeatedly during the wait: it records how long the followers take to sync.
-
-        The followers may have synced just before a shared fault began, so only a test that starts
-        after the leader's patience has run out shows that they are faster.
+        The verdict is ``WAIT`` until the wait is much longer than the followers' syncs. Then it is
+        ``TEST``: append an empty entry, because the followers may have synced just before a shared
+        fault began. If they sync that entry quickly too, it is ``STEP_DOWN``. Call this repeatedly
+        during the wait: it records how long the followers take.
 
         Args:
             now: the monotonic time.
             began: when the wait began.
             syncs: the size of the awaited work, as a multiple of one sync.
-            has_successor: whether ``successors`` finds any.
+            has_successor: whether a follower has synced the whole log, and could be elected.
         """
         if began != self._began:
             self._began = began

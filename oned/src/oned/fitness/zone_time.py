@@ -176,8 +176,9 @@ class Belief:
     def accept(self, base: float, now: float) -> None:
         """Move the zone's time to ``base``, plausible or not, because an administrator says so.
 
-        This clears ``is_held`` and increments ``accepts``. After a mistaken leap forward, the
-        clocks can still be set back.
+        Deleting by date is then allowed again, and the counter ``accepts`` is incremented. If an
+        accepted leap forward was a mistake, the zone's time still follows the clocks when they are
+        set back.
         """
         is_leap = abs(base - self.base) > JUMP_SECONDS  # Otherwise, the command may be a repeat.
         self.earliest = min(self.base if is_leap else self.earliest, base)
@@ -192,10 +193,11 @@ class Belief:
         self.earliest += seconds
 
     def adopt(self, other: Belief) -> Belief:
-        """Return a peer's belief ``other``, prepared to replace this one.
+        """Return a peer's belief ``other``, for the caller to use in place of this one.
 
-        If their times agree, ``other`` gets this belief's progress towards ``PROVEN_SECONDS``,
-        after which a leap back no longer counts as a correction.
+        If the two times agree, this belief's probation timer is first copied into ``other``. Until
+        that timer reaches ``PROVEN_SECONDS``, a leap back is followed as the correction of an
+        earlier leap.
         """
         if abs(other.base - self.base) <= JUMP_SECONDS:
             other._unproven_seconds = self._unproven_seconds
@@ -216,10 +218,12 @@ class Belief:
         self.since = 0
 
     def _count(self, now: float, *, is_backed: bool) -> None:
-        """Account for the time since the last call: raise ``age``, and let recent steps decay.
+        """Update the counters for the time that has passed since the last call.
 
-        Unless a majority runs and does not dispute the clocks (``is_backed``), only ``setback``
-        decays.
+        The sum of recent steps back always decays. With ``is_backed`` (a majority runs, and does
+        not dispute the clocks), the belief's ``age`` grows. If the belief also follows the clocks,
+        the sums of recent stops and steps forward decay, and the time counts towards
+        ``PROVEN_SECONDS``.
         """
         seconds = now - self._counted_at
         self._counted_at = now
@@ -234,9 +238,10 @@ class Belief:
     def _add_step(self, step: float) -> None:
         """Add a step of the clocks, in seconds, to the sums of recent stops and steps.
 
-        As much as possible counts as a stop (``stopped``), and the rest as a pause (``advance``). A
-        small step back is added to ``setback``. A first long stop also moves ``earliest`` up to the
-        present base.
+        The part that the server's downtime can explain is added to ``stopped``, and the rest to
+        ``advance``, the sum of pauses. A small step back is added to ``setback``, and a leap resets
+        that sum. After a long stop with no other recent step, ``earliest``, the limit for later
+        corrections backwards, becomes the time before that stop.
         """
         of_stop = max(min(step, self.stop), -self.stopped) if self.stop else 0.0
         if of_stop > JUMP_SECONDS and self.stopped + self.advance < 1:

@@ -131,11 +131,11 @@ def named_addresses(arguments: Sequence[str]) -> tuple[Floating, ...]:
 
 
 def plan_puts(floating: Floating, present: Sequence[Present], *, leads: bool) -> list[Put]:
-    """Return the addresses whose lifetime to set now.
+    """Return the addresses to add or renew with a limited lifetime, given those ``present``.
 
-    The leader renews its address every time. A permanent address gets a lifetime on any server,
-    because it can only be a leftover, for example of ``vip.sh``. It then expires unless it is
-    renewed.
+    If this server ``leads``, the floating IP is always included. On any server, so is a permanent
+    copy of that IP, which can only be a leftover, for example of ``vip.sh``. The copy then expires
+    unless it is renewed.
     """
     wanted = {
         assigned.address: None
@@ -156,7 +156,10 @@ def plan_removals(floating: Floating, present: Sequence[Present]) -> list[Interf
 
 
 def dependents(address: Interface, present: Sequence[Present]) -> list[Interface]:
-    """The addresses that the kernel removes with this one, unless the interface promotes them."""
+    """Return the secondary addresses that the kernel would remove along with ``address``.
+
+    It does so unless ``promote_secondaries`` is enabled on the interface.
+    """
     if any(assigned.secondary for assigned in present if assigned.address == address):
         return []
     return [other.address for other in _others(address, present) if other.secondary]

@@ -58,7 +58,7 @@ class Me:
     port: int
 
     def endpoint(self) -> dict[str, Any]:
-        """Return the slice's only endpoint."""
+        """Return this pod as a ready entry for the slice's ``endpoints``."""
         endpoint: dict[str, Any] = {
             "addresses": [self.address],
             "conditions": {"ready": True, "serving": True, "terminating": False},
@@ -156,10 +156,11 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
 
 
 def decide_second(observed: Slice, *, me: Me) -> Write | Keep:
-    """Return a ``Write`` that points the second IP family's slice here, or ``Keep`` if it does.
+    """Return a ``Write`` that points a dual-stack zone's second slice at this server.
 
-    That slice has no term. The caller reads it, confirms that it still holds the first slice, and
-    only then writes, so a former leader's late write conflicts with its successor's.
+    Returns ``Keep`` if the slice already does. This slice, for the second IP family, records no
+    term. So the caller reads it, confirms that the first slice still names this server, and only
+    then writes. A former leader's late write then conflicts with its successor's.
     """
     wanted = {"endpoints": [me.endpoint()]}
     return Keep() if _contains(observed, wanted) else Write({**observed, **wanted})

@@ -156,10 +156,10 @@ class FloatingAddresses:
                 self.known.pop(floating, None)
 
     async def release(self, addresses: Sequence[Floating]) -> None:
-        """Remove addresses.
+        """Remove the floating IPs from their interfaces, trying all even if one fails.
 
         Raises:
-            HookError: an address could not be removed.
+            HookError: an address could not be removed. That is also recorded for ``/status``.
         """
         failures = []
         for floating in addresses:
@@ -281,7 +281,9 @@ class FloatingAddresses:
     async def _put(self, floating: Floating, *, wanted: bool) -> tuple[bool, bool]:
         """Add or renew an address if it is ``wanted`` and this server leads.
 
-        In any role, a permanent leftover of it gets a lifetime.
+        In any role, a permanent leftover of the address gets a lifetime. But if its expiry would
+        remove the subnet's other addresses, the address is made permanent, and that is recorded as
+        a problem.
 
         Returns:
             Whether this machine had the address before, and whether it has it now.

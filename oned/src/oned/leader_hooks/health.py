@@ -55,7 +55,8 @@ class HookHealth:
     def note_rehearsal(self, cause: str, changed_ns: int | None) -> bool:
         """Record a rehearsal's ``cause`` ("" if it passed) and the ctime of the hook's file.
 
-        If it passed, and either value has changed, count a repair and forget all failures.
+        The hook counts as repaired if the rehearsal passed, and the previous one failed or saw
+        another ctime. That increments ``repairs``, and clears all failures.
 
         Returns:
             Whether the hook was failing until this repair, and so should be retried immediately.
@@ -71,9 +72,10 @@ class HookHealth:
         return was_failing
 
     def judge_leader(self, address_failure: str) -> str:
-        """Return and remember a message if the hook keeps failing, or else ``address_failure``.
+        """Return the verdict for a server that leads, and remember it for when it has stepped down.
 
-        ``address_failure`` describes a floating IP that cannot be renewed, or is "".
+        The verdict has the hook's last error if the hook keeps failing. Otherwise it is
+        ``address_failure``, which describes a floating IP that cannot be renewed, or is "".
         """
         now = time.monotonic()
         if now > self._works_at:

@@ -74,7 +74,11 @@ class Inquiry:
         self._sockets.close()
 
     def _ask(self, local: Round, hardware: bytes, present: Sequence[Present]) -> Round:
-        """Read the waiting frames, send a request, and return ``local`` with the senders' MACs."""
+        """Read the frames received since the last poll, and send the next request for the IP.
+
+        Returns a copy of ``local`` with the MAC addresses that have answered and asked.
+        ``hardware`` and ``present`` are the interface's own MAC and IP addresses.
+        """
         ip = self._floating.address.ip
         wire = self._wire = self._wire or self._open()
         answers: set[str] = set()

@@ -188,7 +188,8 @@ class Interfaces:
     async def others(self, floating: Floating, *, sudo: bool = False) -> list[str]:
         """Probe for the address, and return the MAC addresses of other machines that answer.
 
-        Without ``CAP_NET_RAW``, this probes only if ``sudo`` is set.
+        Returns [] if no probe can be sent. Without ``CAP_NET_RAW``, a probe needs ``sudo=True``, an
+        IPv4 address and ``arping``.
         """
         interface = floating.interface
         address = floating.address.ip

@@ -134,7 +134,8 @@ class KubernetesHook:
     def check(self, arguments: Sequence[str]) -> None:
         """Raise ``ConfigError`` for invalid arguments, or for a leader hook outside a pod.
 
-        For a leader hook, this also sets ``witness.is_used``.
+        For a leader hook, this also enables ``witness``, which identifies the Kubernetes cluster
+        that the server runs in.
         """
         if _parse(arguments).side is Side.FOLLOWER:
             return
@@ -180,9 +181,10 @@ class KubernetesHook:
         return error and f"cannot write the EndpointSlice {request.endpoint_slice}: {error}"
 
     async def _dry_run(self, request: _Request) -> None:
-        """Read the slice and write it back as a dry run.
+        """Read the slice, and write it back as a dry run.
 
-        Raise ``HookError`` if a claim would fail.
+        Raises ``HookError`` if this server, as the leader, would be unable to point the slice at
+        itself.
         """
         observed = await self._call("GET", request)
         me = self._me(request, self._environment.server_name)

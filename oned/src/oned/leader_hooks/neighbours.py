@@ -83,9 +83,10 @@ def request(
 ) -> bytes:
     """Return a frame that asks who has ``address``, and that is safe to send at any time.
 
-    An IPv6 probe is not: it would fail the duplicate address detection of a leader whose script has
-    just added the address. So this asks from a link-local address: one of ``own_addresses``, or
-    else the one that belongs to ``hardware`` (RFC 4291, appendix A).
+    For IPv4, this is a probe. An IPv6 probe would fail the duplicate address detection of a leader
+    whose script has just added the address. So for IPv6 the frame is sent from a link-local
+    address: one of ``own_addresses``, or else the one derived from the MAC ``hardware`` (RFC 4291,
+    appendix A).
     """
     if isinstance(address, IPv4Address):
         return probe(hardware, address)
@@ -145,6 +146,9 @@ class Question:
     """
 
     def __init__(self, interface: str, hardware: bytes, address: IPv4Address | IPv6Address) -> None:
+        """Open a raw socket for the answers, and send a probe for ``address`` from the MAC
+        ``hardware``.
+        """
         self._address = address
         arp = address.version == 4  # noqa: PLR2004
         family, protocol = (socket.AF_PACKET, 0) if arp else (socket.AF_INET6, _ICMPV6)

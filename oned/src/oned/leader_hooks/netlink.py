@@ -73,7 +73,7 @@ def is_assigned(ip: IPv4Address | IPv6Address) -> bool:
 
 
 def _addresses(index: int) -> list[Present]:
-    """Return the IP addresses of the interface with this index, or with 0 of all interfaces."""
+    """Return the IP addresses of the interface ``index``. The index 0 selects all interfaces."""
     request = _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, index)
     addresses = []
     for payload in _ask(_GET_ADDRESS, _DUMP, request):

@@ -252,7 +252,8 @@ class Logins:
     def _note_failure(self, host: str, began: float, now: float) -> None:
         """Record when a failed attempt began, and add the host to ``failing``.
 
-        If it was not failing before, count its session as closed, and try to replace that session.
+        If the host was not failing before, count its session as closed, and schedule an urgent
+        login to another host to replace that session.
         """
         trail = self.trails[host]
         trail.failed_at = max(trail.failed_at, began)

@@ -62,6 +62,10 @@ class Reach:
     """
 
     def __init__(self, name: str, factor: float = 1.0) -> None:
+        """Start with no questions, for the server ``name``.
+
+        A ``factor`` above 1 extends timeouts.
+        """
         self.logins = Logins()
         self.asked: set[str] = set()
         self._name = name
@@ -111,7 +115,10 @@ class Reach:
                 self._record_login_answer(server, answer, now)
 
     def keep(self, peers: Collection[str]) -> None:
-        """Forget the questions of all servers except this one and ``peers``; update ``asked``."""
+        """Forget the questions received from servers other than this one and ``peers``.
+
+        ``asked`` is then set to the hosts of the remaining questions.
+        """
         self._tasks = {
             server: tasks for server, tasks in self._tasks.items() if server in (self._name, *peers)
         }
@@ -133,10 +140,10 @@ class Reach:
                     task.outcome = outcome
 
     def _begin(self, server: str, question: Question, now: float) -> None:
-        """Schedule an urgent login for a new question from ``server``.
+        """Schedule an urgent login to the host of a new question from ``server``.
 
-        Unless the question is about fencing, do not if it is this server's own, or if the host is
-        failing and already being tried.
+        A question about fencing always gets one. Another question gets none if this server asked
+        it, or if the host is failing and a login is already running.
         """
         trail = self.logins.failing.get(question.host)
         is_under_way = server == self._name or (trail is not None and trail.running)
@@ -146,8 +153,9 @@ class Reach:
     def _answers(self, now: float) -> Iterator[Answer]:
         """Yield an answer to each received question whose host has been tried since it arrived.
 
-        A stale ``SILENT`` outcome is omitted, and one that has not lasted ``SILENT_SECONDS`` is
-        sent as None.
+        If the host accepted no connection, an attempt older than ``STALE_SECONDS`` gives no answer.
+        Until such attempts have failed for ``SILENT_SECONDS``, the answer's outcome is None, for
+        undecided.
         """
         for asker, tasks in self._tasks.items():
             for question, task in tasks.items():
