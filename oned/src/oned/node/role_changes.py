@@ -128,7 +128,11 @@ class RoleChanges:
         )
 
     def _note_election(self, *, won: bool) -> None:
-        """Start timing this server's candidacy, or at its end count the outcome in metrics."""
+        """Record the start or the end of this server's candidacy in an election.
+
+        The first call starts a timer. The next one counts the election in the metrics, as lost or,
+        with its duration, as ``won``.
+        """
         now = self._now()
         since = self._candidate_since
         if since is None:
@@ -184,6 +188,10 @@ class RoleChanges:
         self.give_up(OutcomeUnknown("the database failed: the change may be made, or not"))
 
     def give_up(self, in_flight: OutcomeUnknown) -> None:
-        """Fail all pending reads and proposals without waiting for their outcome."""
+        """Fail all pending reads and proposals without waiting for their outcome.
+
+        Proposals that are already in the log fail with ``in_flight``, and everything else with
+        ``NotLeader``.
+        """
         self._reads.fail()
         self._proposals.give_up(in_flight)

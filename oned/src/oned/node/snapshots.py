@@ -146,7 +146,11 @@ class Snapshots:
             self._replica.core.snapshot_ended(member.server_id, index)
 
     async def _send(self, member: Member, term: Term) -> Index:
-        """Send a snapshot from which the log continues, and return the member's new index."""
+        """Send ``member`` a snapshot, and return the log index that it has afterwards.
+
+        An existing snapshot file is reused if this server still has all later log entries.
+        Otherwise a new one is exported.
+        """
         path, export = await self._exports.take(self._replica.core.log.base_index)
         index: Index | None = None
         try:
@@ -204,9 +208,11 @@ class Snapshots:
     async def _receive(
         self, name: str, headers: Mapping[str, str], offset: int, blocks: AsyncIterator[bytes]
     ) -> int:
-        """Store, verify and install a snapshot, and return the log index reached.
+        """Store, verify and install a snapshot from the peer ``name``, and return the log index
+        reached.
 
-        The file is deleted afterwards, unless the stream was interrupted. Raises like ``receive``.
+        The file is deleted afterwards, unless the stream was interrupted. Raises ``PeerError`` if
+        the snapshot is for another server, from an earlier term, damaged, or cannot be installed.
         """
         offer = self._offer(headers)
         path = self._incoming(headers["checksum"])

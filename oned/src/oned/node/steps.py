@@ -76,7 +76,11 @@ class Steps:
         self.schedule()
 
     def soon(self, work: Callable[[float], None]) -> None:
-        """Run the rest of a step after the loop has sent the queued messages."""
+        """Call ``work`` with the current time in the event loop's next iteration, if the server
+        still runs.
+
+        A step uses this to let its queued messages be sent before it continues.
+        """
         self._loop.call_soon(self._run, work)
 
     def _begin(self) -> None:

@@ -30,9 +30,11 @@ def believed(configuration: Configuration, *, own: str, disk: str, peer: str) ->
 
 
 def disagreement(ours: Addresses, theirs: Addresses) -> str:
-    """Return a reason to refuse the peer if a server has two different addresses, or else "".
+    """Compare this server's and a peer's view of their addresses, and return a reason to refuse the
+    peer.
 
-    Both ends come to the same result.
+    Return "" unless ``ours`` and ``theirs`` give different addresses for the same server. Both ends
+    come to the same result.
     """
     for name, identity, address in ours:
         for _, other_identity, other in theirs:

@@ -162,7 +162,9 @@ class Assessment:
             self._log_failure(probe, error)
 
     def _log_failure(self, probe: Probe[Any], error: Exception) -> None:
-        """Log the exception that is being handled, unless the probe's last had the same type."""
+        """Log a probe's exception, unless it is a storage error or of the type last logged for
+        this probe.
+        """
         if isinstance(error, StorageError):
             return  # the store has reported it, and it is an impairment of its own
         if self._errors.get(probe.name) != type(error).__name__:

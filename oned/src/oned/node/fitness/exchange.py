@@ -1,4 +1,8 @@
-"""Carries fitness reports between members, and remembers the last of each. Frames may be lost."""
+"""Carries fitness reports between members, and remembers the last of each. Frames may be lost.
+
+A *fitness report* says how healthy a server is, and so how fit to lead. It also lists the zone's
+recent automatic leadership transfers, so that each leader can limit their rate.
+"""
 
 from __future__ import annotations
 

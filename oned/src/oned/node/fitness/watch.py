@@ -112,7 +112,8 @@ class FitnessWatch:
         return any(finding.name == impairment for finding in self._assessment.findings)
 
     def successor(self) -> ServerId | None:
-        """Return the fittest voter that is ready to take over, or else the most advanced one.
+        """Return the fittest voter that is ready to take over, or else the one with the most of the
+        log.
 
         Return None if this server does not lead, or no voter can take over.
         """
@@ -270,7 +271,9 @@ class FitnessWatch:
                     yield msgspec.msgpack.decode(facts[member.name][DiskProbe.name], type=float)
 
     def _own_findings(self, reports: dict[str, FitnessReport]) -> Iterator[Finding]:
-        """Yield the impairments that the node finds without a probe."""
+        """Yield the findings that need no probe: about this server's database, clock and contact
+        with peers.
+        """
         if self._status.trouble is not None:
             yield DATABASE.found(f"cannot write its database, which is {self._status.database}")
         yield from self.clock.findings()
@@ -333,7 +336,8 @@ class FitnessWatch:
         )
 
     def _despite(self, server_id: ServerId) -> tuple[str, ...]:
-        """Return the impairments despite which an administrator chose this server as the leader.
+        """Return the impairments that an administrator accepted when making ``server_id`` the
+        leader.
 
         Return () if there are none, or the database cannot be read.
         """

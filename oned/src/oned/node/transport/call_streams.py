@@ -57,7 +57,10 @@ class CallStream:
         return len(self._outgoing.get(message_id, b""))
 
     def discard(self, number: int, *, is_caller: bool) -> None:
-        """Drop what remains to be sent of a call, and what has partly arrived of it."""
+        """Drop the unsent data and the partly received message of the call ``number``.
+
+        ``is_caller`` is True for a call that this end has made, and False for one from the peer.
+        """
         self._outgoing.pop(MessageId(number, is_reply=not is_caller), None)
         self._incoming.pop(MessageId(number, is_reply=is_caller), None)
 
@@ -67,7 +70,9 @@ class CallStream:
         self._fill_window()
 
     def receive_chunk(self, chunk: CallChunk) -> bytes | None:
-        """Store and acknowledge a chunk. Return its message if that is now complete, else None.
+        """Store a chunk, and return its message if that is now complete, else None.
+
+        An acknowledgement is sent whenever half a window of data has arrived.
 
         Raises:
             PeerError: the message is too large, or too many messages are incomplete.
