@@ -1,4 +1,8 @@
-"""The console form that creates a VM without a template, to install a system from an ISO."""
+"""The console form that creates a VM without a template, to install a system from an ISO.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Console forms for a VM's boot order and screen. Changes apply when the VM is next started."""
+"""Console forms for a VM's boot order and screen. Changes apply when the VM is next started.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,7 @@ class BootOrder(_Change):
 
     def fields(self) -> Iterator[Field]:
         """Ask for the device to boot from first, or for the default order."""
-        options = [Option(*each) for each in self._devices.items()]
+        options = [Option(*device) for device in self._devices.items()]
         options.append(Option(_USUAL, "Default", "the system disk, then an ISO"))
         yield Field(
             "FIRST",

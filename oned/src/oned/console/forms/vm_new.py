@@ -29,7 +29,11 @@ _NEW_GROUP = "new"
 
 
 def disk_fields(viewer: Viewer, vector: str, *, is_required: bool) -> Iterator[Field]:
-    """Yield the size and datastore fields of an empty disk, at a ``vector`` such as ``DISK[1]``."""
+    """Yield the fields for a new, empty disk's size and datastore.
+
+    ``vector`` is the disk's place in the VM's template, such as ``DISK[1]``, so that the API's
+    errors about it appear at these fields.
+    """
     hint = "It becomes a persistent image, which stays when the VM is terminated."
     yield Field(
         "NEW_DISK",

@@ -1,4 +1,8 @@
-"""Console forms that add and delete a VM's scheduled actions."""
+"""Console forms that add and delete a VM's scheduled actions.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
+"""
 
 from __future__ import annotations
 
@@ -93,5 +97,5 @@ class Unschedule(VmForm):
     WARNING = "The action will not run again."
 
     def call(self) -> ApiCall:
-        """Build the call that deletes the scheduled action ``item``."""
+        """Build the call that deletes the VM's scheduled action with the ID ``self.item``."""
         return ApiCall("one.vm.scheddelete", self.id, self.item)

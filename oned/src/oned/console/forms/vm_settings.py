@@ -1,4 +1,8 @@
-"""Console forms that rename, describe, lock and migrate a VM."""
+"""Console forms that rename, describe, lock and migrate a VM.
+
+A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
+without sending it.
+"""
 
 from __future__ import annotations
 
@@ -83,9 +87,10 @@ class Migrate(VmForm):
     """Why a running VM can only be migrated with a pause."""
 
     async def load(self) -> None:
-        """Find the hosts that can take the VM, and check in dry runs whether it can move live.
+        """Store the hosts that can take the VM in ``_hosts``, or raise ``Refused`` if none can.
 
-        Sets ``_hosts`` and ``_not_live``. Raises ``Refused`` if there is no such host.
+        If dry runs show that a running VM can be migrated to the selected host, but not live, store
+        the reason in ``_not_live``.
         """
         preview = placement(await self.viewer.streamed("one.vm.why", self.id))
         hosts = sorted(preview["suitable"], key=lambda host: host["id"] != preview["best"])

@@ -1,4 +1,8 @@
-"""Console views of the logged-in account, and of users and groups with their quotas."""
+"""Console views of the logged-in account, and of users and groups with their quotas.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes. That user is the *viewer*.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +50,10 @@ def may_see_zone(viewer: Viewer) -> bool:
 
 
 async def belongings(viewer: Viewer, uid: int) -> list[handover.Owned]:
-    """List a user's objects in this zone. The caller must check the viewer's right to see them."""
+    """Return the objects that the user ``uid`` owns in this zone.
+
+    This does not check whether ``viewer`` may see them, so do that first.
+    """
     return await finish(handover.owned(viewer.call(), uid))
 
 
@@ -155,9 +162,10 @@ class UserView(ObjectView):
         }
 
     async def _owns(self, call: Call, user: User) -> list[Json] | None:
-        """Return a summary of the user's objects for each group.
+        """Return what ``user`` owns, as one entry for each group that the objects belong to.
 
-        Returns None for the viewer's own page (ID -1), or if the viewer may not manage the user.
+        An entry has the group's ID and name, and a text such as "2 VMs and 1 image". Returns None
+        for the viewer's own page (ID -1), or if the viewer may not manage the user.
         """
         if self.query.id == _SELF or not call.may(access.needs(Right.MANAGE, user, User.KIND)):
             return None
@@ -214,7 +222,11 @@ def _quota_rows(names: Names, holder: etree._Element) -> Iterator[Json]:
 
 
 def _limit(metric: str, *items: etree._Element | None) -> float | None:
-    """Return the first limit that does not defer to the default; None means unlimited."""
+    """Return the quota limit for ``metric``, or None if it is unlimited or not set.
+
+    ``items`` are quota elements in order of precedence. One is skipped if it is None, lacks the
+    metric, or says to use the default.
+    """
     for item in items:
         limit = None if item is None else number(item.findtext(metric))
         if limit is not None and limit != int(quotas.USE_DEFAULT):

@@ -1,4 +1,9 @@
-"""Console views of recent events: calls from the audit trail, and errors from the logs of VMs."""
+"""Console views of recent events: calls from the audit trail, and errors from the logs of VMs.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes. Its query may name a VM or a search term, and a *filter*: "changes",
+"refused" (only refused calls) or "failed" (only errors of VMs).
+"""
 
 from __future__ import annotations
 
@@ -158,7 +163,11 @@ class ActivityView(View):
         }
 
     async def _subjects(self, names: Names) -> list[tuple[str, int]] | None:
-        """Return the type and ID of each object that the query names; None for no filter."""
+        """Return the type and ID of the queried VM, or of the objects named like the search term.
+
+        A search returns at most ``SOUGHT_MAX`` visible objects. Returns None if the query has
+        neither.
+        """
         if self.query.id >= 0:
             return [("vm", self.query.id)]
         if name := self.query.search.strip():
@@ -167,8 +176,9 @@ class ActivityView(View):
         return None
 
     async def _read_records(self, subjects: list[tuple[str, int]] | None, most: int) -> None:
-        """Prepend the matching audit records since the last read to ``_records``, keeping ``most``.
+        """Prepend the audit records added since the last read to ``_records``, keeping ``most``.
 
+        Unless ``subjects`` is None, only records about those objects or by the searched user match.
         Does nothing under the filter "failed", or if the zone has no audit table yet.
         """
         query = self.query
@@ -201,7 +211,7 @@ class ActivityView(View):
         """Return the logged errors of the VMs in ``subjects``, newest first, and cache them by VM.
 
         If ``subjects`` is None, the VMs with the most recent errors are read. Each VM contributes
-        up to ``most``. The filter "refused" has none.
+        up to ``most``. Returns [] under the filter "refused".
         """
         until = self.query.until
         journal = self.shared.journal

@@ -71,7 +71,10 @@ class View:
         raise NotImplementedError
 
     async def read(self) -> Json:
-        """Compute the data, or raise ``Failure``."""
+        """Return the view's current JSON for ``self.query``. Subclasses must implement this.
+
+        Raises ``Failure`` if the query is invalid, or the user may not see the data.
+        """
         raise NotImplementedError
 
 
