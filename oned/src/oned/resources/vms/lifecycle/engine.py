@@ -4,6 +4,10 @@ Each *step* of an operation stores an *order* for a host. A VM has at most one *
 operation; a *hidden* one does not block others. A *retirement* is the background clean-up of a host
 that the VM has left. A ``Run`` holds all of this for one VM, and a ``Draft`` collects the changes
 of one transaction.
+
+A *fenced* host has been powered off or cut off from its storage. An *interposed* order, such as the
+takeover of a VM from such a host, must finish before the current step is ordered again. An
+*inspection* asks a host whether the guest runs.
 """
 
 from __future__ import annotations
@@ -45,7 +49,8 @@ from oned.resources.vms.model import Vm
 def accepts(draft: Draft, vm: Vm, operation: Operation) -> bool:
     """Return True if the VM's state and open operation let ``operation`` begin now.
 
-    As in ``may_begin``, a user may get a ``Failure`` with an explanation instead of False.
+    If not, and the open operation declares a ``refusal`` message, raise that as a ``Failure``,
+    unless the caller is the server itself.
     """
     return may_begin(store.load(draft, vm), operation)
 
@@ -65,13 +70,20 @@ def may_begin(run: Run, operation: Operation) -> bool:
 
 
 def conclude(run: Run, outcome: Next, changed: Operation | None = None) -> None:
-    """Commit or abort the open operation, or its ``changed`` copy, without awaiting its order."""
+    """End the open operation now with ``outcome``, ``COMMIT`` or ``ABORT``, and drop its pending
+    order.
+
+    ``changed`` is a copy of the operation with updated fields, to use instead of the stored one. As
+    after any operation, a restart of the guest or a clean-up may begin.
+    """
     _continue(run, changed or operation_of(run), outcome)
 
 
 def _displaces(run: Run, operation: Operation) -> bool:
-    """Return True if the open operation would end early for ``operation``, which could then
-    begin.
+    """Return True if starting ``operation`` would end the open operation early. Nothing is changed.
+
+    The open one must allow that, and ``operation`` must be able to begin in the state in which the
+    open one began.
     """
     if run.open is None or not operation_of(run).yields_to(run, operation):
         return False
@@ -98,10 +110,18 @@ def wrong_state(action: str, vm: Vm) -> Failure:
 
 
 def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> None:
-    """Begin an operation on a VM of the draft; ``cause`` is its text in the VM's log.
+    """Begin ``operation`` on a VM that ``draft`` is editing, and store its first order, if it has
+    steps.
+
+    An open operation is ended early or replaced, if the declarations of the two allow that. The
+    first order waits for that of a hidden operation that is not replaced. Quotas are updated, and
+    an operation that has steps and is not hidden clears RESCHED. ``cause`` is the text for the VM's
+    log.
 
     Raises:
-        Failure: the zone's level, the VM's state, a quota or the operation itself refuses it.
+        Failure: the zone's feature level, the VM's state, a quota or the operation itself refuses
+            it; the VM was imported read-only; or its data may be outdated after a restore of the
+            zone.
     """
     call = draft.call
     kind = operation.KIND
@@ -133,7 +153,7 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
 
 
 def impose(run: Run, operation: Operation) -> None:
-    """Start an internal operation, such as a restart, without the checks of ``start``.
+    """Start an internal operation, such as a restart, without checking the VM's state or quotas.
 
     The VM must have no open operation, or a hidden one, which is replaced. RESCHED is cleared.
     """
@@ -143,9 +163,10 @@ def impose(run: Run, operation: Operation) -> None:
 
 
 def restart_afterwards(run: Run, *, is_booting: bool = False) -> None:
-    """Mark the open operation so that the guest is booted when it ends, if the guest should run.
+    """Mark the open operation so that a guest that was lost with its host is booted when it ends.
 
-    With ``is_booting`` it always should. Otherwise the operation's ``wants_guest`` decides.
+    Do nothing unless ``is_booting`` is set, or the operation's ``wants_guest`` says that the guest
+    should run.
     """
     if is_booting or operation_of(run).wants_guest(run):
         run.open = run.current._replace(restarts_guest=1)
@@ -209,7 +230,11 @@ def recover(run: Run, *, success: bool) -> None:
 
 
 def retry(run: Run) -> bool:
-    """Repeat the current step and failed retirements. Return whether there were any."""
+    """Send the VM's failed retirement orders again, and retry its open operation unless that is
+    hidden.
+
+    By default, an operation repeats its current step. Return False if there was nothing to retry.
+    """
     failed = [it for it in run.placements if it.remaining and it.host_id not in run.orders]
     for placement in failed:
         run.continue_retirement(placement, json.loads(placement.remaining))
@@ -221,7 +246,11 @@ def retry(run: Run) -> bool:
 
 
 def abandon_interrupted(run: Run) -> None:
-    """Let the operation that the current one interrupted undo its reservations."""
+    """Undo the reservations of an earlier operation that the open one has replaced, if there is
+    one.
+
+    This calls the earlier operation's ``abandon``, and removes its record from the open one's row.
+    """
     current = run.open
     if current and current.interrupted:
         run.open = OpenOperation(*json.loads(current.interrupted))
@@ -265,10 +294,11 @@ def _new_row(run: Run, operation: Operation) -> OpenOperation:
 
 
 def _repeat_step(run: Run) -> None:
-    """Order the current step, or a pending inspection, again after an interposed order.
+    """Order the current step, or a pending inspection, again after an interposed order has
+    finished.
 
-    Such an order, like the takeover from a fenced host, interrupts the step. Its error is only
-    logged.
+    If the interposed order failed, its error is logged as a warning, and does not become the VM's
+    ERROR.
     """
     # A takeover fails if the step has yet to create the volumes, or has deleted them. The step
     # itself reports any other cause.
@@ -282,10 +312,14 @@ def _repeat_step(run: Run) -> None:
 
 
 def _handle(run: Run, row: OpenOrder, result: Result) -> None:
-    """Pass a result to the current step's handler, and continue as the handler returns.
+    """Pass the ``result`` of the order ``row`` to the current step's handler, and continue as that
+    says.
 
-    If the order belongs to an earlier operation, send this one's delayed first step instead, or
-    abort it if the guest unexpectedly runs.
+    After ``onevm recover --failure``, the handler gets the result as failed.
+
+    If ``row`` belongs to an earlier operation, the open one has been waiting for it, and its first
+    step is ordered instead. But the open one is aborted if it began in POWEROFF or SUSPENDED, and
+    the result shows a running guest.
     """
     operation = operation_of(run)
     step = operation.STEPS[run.step]
@@ -305,7 +339,8 @@ def _handle(run: Run, row: OpenOrder, result: Result) -> None:
 def _withdraw(run: Run, operation: Operation) -> None:
     """Abort an operation because its guest unexpectedly runs, and set the VM RUNNING with an ERROR.
 
-    The operation has sent no order yet, and would copy or delete disks in use.
+    Also release any migration target, and open a new history record. The operation has sent no
+    order yet, and would copy or delete disks in use.
     """
     operation.abort(run)
     if run.has(Role.TARGET):
@@ -316,9 +351,11 @@ def _withdraw(run: Run, operation: Operation) -> None:
 
 
 def _continue_retirement(run: Run, host_id: int) -> None:
-    """Order the next clean-up work on a former host, or release the host if none is left.
+    """Order the next clean-up work on the former host ``host_id``, after its last order has
+    finished.
 
-    After a failure, only add advice to ``run.problem``.
+    If none is left, free the VM's reservation there. If that order failed, only append the retry
+    command to the error message in ``run.problem``.
     """
     (placement,) = (each for each in run.placements if each.host_id == host_id)
     if run.problem:

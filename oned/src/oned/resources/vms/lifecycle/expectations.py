@@ -17,10 +17,11 @@ _ACTIONS = frozenset(("delete", "delete-disk", "vacate", "save", "save-disk", "s
 
 
 def added(call: Call, vm: Vm, work: Work) -> Work:
-    """Return an order's ``work`` with the VM's known disks and files added as ``expected``.
+    """Return ``work``, a request to a host, with the VM's known disks and files under the key
+    ``expected``.
 
-    Return it unchanged if it cannot cause a deletion, already has that key, or the zone's level is
-    too low.
+    Return it unchanged if its action cannot lead to a deletion, if it has that key, or if the zone
+    has not yet been upgraded to the feature level for it.
     """
     if work["action"] not in _ACTIONS or "expected" in work or not call.has(Level.SHARED_FAULTS):
         return work

@@ -15,13 +15,20 @@ MEMBERS_MAX = 4096
 
 
 def of(vm: Vm) -> Member | None:
-    """Return the VM's group and role without hosts, or None. The group may have been deleted."""
+    """Build a member row from the VM's VMGROUP attribute, or return None if it has none.
+
+    The row's host IDs are left unset. The database is not read, so the group may have been deleted.
+    """
     named = vm.spec.vector("VMGROUP")
     return Member(int(named["VMGROUP_ID"]), vm.oid, named["ROLE"]) if named else None
 
 
 def resolve(draft: Draft, vm: Vm) -> None:
-    """Add a new VM to the group that its template names."""
+    """Add a new VM to the group that its template names.
+
+    Do nothing without a VMGROUP. Raise ``Failure`` if the group or role is missing, the group is
+    full, or the caller may not use it.
+    """
     for vector in attributes.take(vm, "VMGROUP"):
         if "ROLE" not in vector:
             raise internal_error("Missing role name in VM Group definition")
@@ -32,7 +39,11 @@ def resolve(draft: Draft, vm: Vm) -> None:
 
 
 def check_update(vm: Vm, old: Template) -> None:
-    """Refuse a new VMGROUP in USER_TEMPLATE, where it would have no effect."""
+    """Raise ``Failure`` if an update has put a new VMGROUP into USER_TEMPLATE, where it has no
+    effect.
+
+    ``old`` is the USER_TEMPLATE before the update.
+    """
     known = [
         attributes.items("VMGROUP", vector)
         for template in (old, vm.spec)

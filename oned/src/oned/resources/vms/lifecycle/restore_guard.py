@@ -39,7 +39,10 @@ def objection(call: Call, vm: Vm, kind: str) -> str:
 
 
 def passed_on(call: Call, vm: Vm) -> str:
-    """Describe an address or persistent image of this VM that a differing VM uses, or return ""."""
+    """Return one of this VM's resources that a VM which differs now uses, or "" if there is none.
+
+    The result is a text such as "address 10.0.0.5" or "persistent image 7".
+    """
     for nic in (nic for name in ("NIC", "NIC_ALIAS", "PCI") for nic in vm.spec.vectors(name)):
         if "AR_ID" in nic and (network := call.peek(Network, int(nic["NETWORK_ID"]))):
             for lease in ranges.matching(network.ranges, {"MAC": nic["MAC"]}):
@@ -67,9 +70,11 @@ def _clash(call: Call, vm: Vm, kind: str) -> str:
 
 
 def _standing_refusal(call: Call, vm: Vm, kind: str) -> str:
-    """Return a refusal if the VM differs, has ended, or may be on an unchecked host; otherwise "".
+    """Return why the VM's standing forbids the operation ``kind``, or "" if it does not.
 
-    Harmless kinds are always allowed, and a VM that has ended may be terminated or deleted.
+    It does if the VM differs, has ended since the restored point, or may be on a host that has not
+    answered. Inspect, hold and release are always allowed, and a VM that has ended may be
+    terminated or deleted.
     """
     standing = comparison.standing(call.reader, vm.oid)
     if standing is Standing.CONFIRMED or kind in _HARMLESS:
@@ -127,9 +132,10 @@ def check(call: Call, vm: Vm, kind: str) -> None:
 
 
 def check_start(draft: Draft, vm: Vm, kind: str) -> None:
-    """Raise ``Failure`` if the restore makes it unsafe to start this kind of operation.
+    """Raise ``Failure`` if the restore makes it unsafe to start the operation ``kind`` on the VM.
 
-    Unlike ``check``, this accepts a confirmation of the VM that is still only in ``draft``.
+    A VM that the uncommitted transaction ``draft`` marks as confirmed already counts as such. For
+    an unconfirmed VM, a client's call waits for a comparison in progress before it is refused.
     """
     if comparison.drafted_standing(draft, vm.oid) is not Standing.CONFIRMED:
         check(draft.call, vm, kind)
@@ -138,10 +144,11 @@ def check_start(draft: Draft, vm: Vm, kind: str) -> None:
 
 
 def load_for_recovery(draft: Draft, vm_id: int, right: Right) -> Vm:
-    """Load a VM for editing by ``onevm recover``, and check that the caller has ``right``.
+    """Load and return a VM for editing by ``onevm recover``. Refuse a caller without ``right``.
 
-    If its standing is undecided, wait for the comparison first. If it differs only in the progress
-    of its operation, an administrator bypasses its lock, and the difference is dismissed for good.
+    If its standing is undecided, wait for the comparison first. A VM that differs is locked. If it
+    differs only because its operation has progressed on the host, and the caller is an
+    administrator, ignore that lock and dismiss the difference permanently.
     """
     call = draft.call
     if comparison.standing(call.reader, vm_id).is_undecided:

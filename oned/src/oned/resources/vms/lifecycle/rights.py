@@ -37,10 +37,11 @@ def rights(call: Call, operations: Iterable[str]) -> dict[str, Right]:
 
 @lru_cache(maxsize=16)
 def _named(*lists: str) -> Mapping[str, Right]:
-    """Return the right for each operation in ``lists``. An operation's first mention counts.
+    """Return the right (ADMIN, MANAGE or USE) that each operation in ``lists`` requires.
 
-    The lists come in threes (ADMIN, MANAGE, USE). Unless listed, ``_ADMIN_UNLESS_NAMED`` need
-    ADMIN.
+    Each argument is a comma-separated VM_*_OPERATIONS value. They come in groups of three, for
+    ADMIN, MANAGE and USE, and an operation's first mention counts. Migrate, resched, backup and
+    restore need ADMIN unless listed, and unresched follows resched.
     """
     named: dict[str, Right] = {}
     for needed, names in zip(cycle(_LISTS.values()), lists):

@@ -147,7 +147,12 @@ class Run:
         return len({each.host_id for each in self.active}) > 1
 
     def control(self, action: str, role: Role = Role.HOME) -> Work:
-        """Return the work for an action without arguments, such as ``destroy``, at a placement."""
+        """Return the work for an ``action`` without arguments, such as ``destroy``.
+
+        Nothing is ordered.
+
+        It describes the VM as it is at its placement in ``role``.
+        """
         machine = work.machine(self.call, self.vm_at(role))
         # A former host may get this work much later, when the VM has other disks.
         return expectations.added(self.call, self.vm, {"action": action, "machine": machine})
@@ -161,8 +166,10 @@ class Run:
         transitions.warn(self.draft, self.vm, *texts)
 
     def error(self, message: str) -> None:
-        """Set the VM's ERROR, and clear ``problem``, the host's error, which is logged if
-        different.
+        """Write ``message`` into the VM's ERROR attribute, and clear ``self.problem``.
+
+        ``problem`` is the host's error for the order being handled. If it differs from ``message``,
+        it is first written to the VM's log.
         """
         if self.problem not in ("", message):
             self.log("E", self.problem)
@@ -175,8 +182,10 @@ class Run:
             setattr(self.vm.current_history, name, self.call.now)
 
     def set_reason(self, action: int) -> None:
-        """Set the history record's ACTION (OpenNebula's number), and the operation's user and
-        group.
+        """Record in the current history record why it ends, and who asked for that.
+
+        ``action`` is OpenNebula's number for ACTION. UID and GID become those of the user who began
+        the open operation.
         """
         record = self.vm.current_history
         record.action = action
@@ -267,15 +276,21 @@ class Run:
             self.move_in()
 
     def switch(self) -> None:
-        """Make the target the home and the home the source, and open a new history record."""
+        """Complete a migration's handover: the home placement becomes the source, and the target
+        the home.
+
+        Also open a new history record, and write the new console port into GRAPHICS.
+        """
         for old, new in ((Role.HOME, Role.SOURCE), (Role.TARGET, Role.HOME)):
             self.revise(self.placement(old)._replace(role=new.value))
         self.move_in()
 
     def unplace(self, role: Role) -> None:
-        """Delete the placement in this role, and free its resources.
+        """Delete the placement in ``role``, and free its resources.
 
-        Its host must have confirmed that nothing of the VM runs or will run there.
+        Its host's order is dropped, unless another placement is there. For the home, also close the
+        history record, and clear the console port. The host must have confirmed that nothing of the
+        VM runs or will run there.
         """
         self.end(self.placement(role))
 
@@ -302,8 +317,10 @@ class Run:
         self.continue_retirement(placement._replace(role=Role.RETIRED.value), list(works))
 
     def continue_retirement(self, placement: Placement, works: list[Work]) -> None:
-        """Store a retired placement's remaining ``works`` and order the first; if none, delete
-        it.
+        """Store ``works`` as the remaining clean-up of a retired placement, and order the first of
+        them.
+
+        If ``works`` is empty, delete the placement and free its resources instead.
         """
         if works:
             self.revise(placement._replace(remaining=json.dumps(works)))
@@ -312,10 +329,11 @@ class Run:
             self.end(placement)
 
     def order(self, placement: Placement, wanted: Work, seconds: int, purpose: str) -> None:
-        """Order a placement's host to do the work ``wanted``, with a timeout of ``seconds``.
+        """Create an order for the placement's host to do the work ``wanted`` within ``seconds``.
 
-        This replaces the VM's open order for that host, which the host then cancels. ``purpose`` is
-        the operation's kind, ``RETIRE`` or ``INTERPOSED``.
+        A ``Timeout`` member stands for its value in oned.conf. The order replaces the VM's open one
+        for that host, which the host then cancels. ``purpose`` is the operation's kind, ``RETIRE``
+        for a former host's clean-up, or ``INTERPOSED`` for work that must precede the current step.
         """
         wanted = expectations.added(self.call, self.vm, wanted)
         if self.call.has(PLACEMENTS.level):

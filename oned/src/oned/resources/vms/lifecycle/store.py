@@ -76,7 +76,10 @@ def saving(run: Run) -> Iterator[Run]:
 
 
 def _order_names(run: Run) -> dict[int, str]:
-    """Return the row key for each host's order: ``vm-3`` on the VM's own host, else ``vm-3@7``."""
+    """Return the key of the VM's order row for each host with a placement, by host ID.
+
+    For VM 3 that is ``vm-3`` on its current host, and ``vm-3@7`` on another host with the ID 7.
+    """
     name = orders.name(Vm.KIND.root, run.vm.oid)
     names = {each.host_id: f"{name}@{each.host_id}" for each in run.placements}
     return names | {each.host_id: name for each in run.placements if each.role == Role.HOME}

@@ -5,6 +5,8 @@ ordered again, and finds the volumes as the fenced host left them.
 
 A *placement* reserves the VM's resources on a host, and a *retired* one only awaits clean-up. A
 *leftover* stores that clean-up for a fenced host, without reserving anything.
+
+An *order* is a stored request for a host to do some *work*. Each step of an operation has one.
 """
 
 from __future__ import annotations
@@ -59,9 +61,9 @@ def move(run: Run, host: Host) -> None:
 
 
 def interpose(run: Run, wanted: Work) -> None:
-    """Replace the order for the VM's host with ``wanted``.
+    """Order the VM's current host to do the work ``wanted``, in place of its pending order.
 
-    The current step is repeated after it.
+    When that has finished, the operation's current step is ordered again.
     """
     run.order(run.placement(Role.HOME), wanted, COPY_SECONDS, INTERPOSED)
 

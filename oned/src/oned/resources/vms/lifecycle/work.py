@@ -77,7 +77,11 @@ def prepare(call: Call, vm: Vm) -> Prepare:
 
 
 def take_over(call: Call, vm: Vm, port: int = 0, former_epoch: int = 0) -> TakeOver:
-    """Build the work that takes over a VM on shared storage from its fenced host."""
+    """Build the work with which a new host takes over a VM on shared storage from a fenced host.
+
+    ``port`` is the console's new port, or 0 to keep it. ``former_epoch`` is the sequence number of
+    the VM's assignment to the fenced host.
+    """
     is_shared = call.view(Datastore, vm.current_history.ds_id).backend.shares_directories
     cdroms = filter(disks.is_cdrom, volumes.files(vm.spec.vectors("DISK")))
     copies = None if is_shared else [volumes.reference(call, disk) for disk in cdroms]
@@ -138,7 +142,10 @@ def save(call: Call, vm: Vm) -> Save | None:
 
 
 def drive(call: Call, disk: Mapping[str, str]) -> Drive:
-    """Return a DISK with its volume, and whether it has an OS image, for the domain XML."""
+    """Return the ``Drive`` from which a DISK's libvirt XML is built.
+
+    It has the DISK's items, its file or volume, and whether it comes from an image of type OS.
+    """
     return Drive(disk, volumes.reference(call, disk), is_system(call, disk))
 
 

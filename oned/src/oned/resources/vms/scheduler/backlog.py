@@ -34,7 +34,11 @@ class Backlog:
         return uid in self._vms
 
     def add(self, uid: int, oid: int) -> None:
-        """Queue a VM, unless it is queued. An owner saves up no time while idle."""
+        """Append VM ``oid`` to the queue of user ``uid``, unless it is already there.
+
+        If that queue was empty, the user's used time is raised to that of the owner served last, so
+        that being idle earns no credit.
+        """
         if uid not in self._vms:
             self._vms[uid] = OrderedDict()
             self._used[uid] = max(self._used.get(uid, 0.0), self._clock)
