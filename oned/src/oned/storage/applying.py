@@ -46,7 +46,7 @@ class Applied:
     """The audit records that wait for ``insert_records``."""
 
     def add(self, later: Applied) -> None:
-        """Merge in the result of the next part of the same write."""
+        """Add the rejected entries, changed tables and row changes of ``later`` to this result."""
         self.rejected |= later.rejected
         self.tables |= later.tables
         self.rows += later.rows

@@ -24,10 +24,13 @@ def open_store(
     solo: bool,
     kind: Callable[[Path, Mirror | None], Store] = Store,
 ) -> Store:
-    """Open the database at ``path`` for the server named ``server``.
+    """Open the SQLite database at ``path``, with the MySQL copy of ``server`` if ``settings`` ask
+    for one.
+
+    ``solo`` means that the server runs without Raft peers. ``kind`` constructs the store.
 
     Raises:
-        StorageError: see ``Store``.
+        StorageError: the database is in use or cannot be opened: see ``Store``.
     """
     return kind(path, build_mirror(settings, server, solo=solo))
 
@@ -63,10 +66,12 @@ def shared_schema_name(prefix: str, namespace: str, server: str) -> str:
 
 
 def check(settings: DatabaseSettings) -> None:
-    """Check that the backend is usable, for any server. Safe while one uses the database.
+    """Check that the configured MySQL database is usable. With SQLite, do nothing.
+
+    The check is not specific to one server, and is safe while a server uses the database.
 
     Raises:
-        DatabaseFailed: it is unreachable, which may be temporary.
+        DatabaseFailed: MySQL is unreachable, which may be temporary.
         StorageError: a permanent problem.
     """
     if (schema := _schema(settings)) is not None:

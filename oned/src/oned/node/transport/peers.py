@@ -402,9 +402,12 @@ class Peers:
         return link.hello is not None and not refusal
 
     def _redial(self, opened_at: float) -> None:
-        """After a lost connection, dial all peers now: if a process died, an election needs them.
+        """After a connection is lost, end the pause of every task that waits to reconnect to a
+        peer.
 
-        Connections that fail immediately trigger this at most once per longest pause.
+        If a process has died, an election needs those connections. Nothing happens if both the lost
+        connection's start (``opened_at``) and the last such wake-up are within the longest pause,
+        so that connections which fail immediately cause no busy loop.
         """
         now = self._now()
         if now - min(opened_at, self._redialed_at) > REDIAL_SECONDS[-1]:
@@ -470,7 +473,11 @@ class Peers:
             await asyncio.sleep(verdict.pause)
 
     def _peer(self, request: web.Request) -> str:
-        """Authenticate a request by its certificate, and return the peer's name."""
+        """Authenticate a request by its certificate, and return the peer's name or raise
+        ``HTTPForbidden``.
+
+        On success, the connection is marked as busy, so that the listener does not evict it.
+        """
         try:
             name = authenticate(request.transport, self.certificates, self.zone_uuid)
         except PeerError as error:

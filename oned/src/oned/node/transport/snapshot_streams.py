@@ -110,7 +110,7 @@ async def send(
 
 
 async def _answer(response: aiohttp.ClientResponse, name: str) -> int:
-    """Return a number from a peer's JSON answer.
+    """Return the integer in the field ``name`` of a peer's JSON answer.
 
     Raises:
         PeerError: the peer refused the request.

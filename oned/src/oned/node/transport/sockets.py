@@ -20,7 +20,9 @@ def authenticate(
     zone_uuid: str,
     name: str | None = None,
 ) -> str:
-    """Verify the peer, and return its name. The connection is closed if its CA is removed.
+    """Verify the peer's certificate, and return the name in it.
+
+    The connection is registered with ``certificates``, which closes it if its CA is later removed.
 
     Raises:
         PeerError: the peer is not a server of this zone, or not the server ``name``.
