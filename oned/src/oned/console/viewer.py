@@ -166,7 +166,10 @@ class Viewer:
         return parse(self.read(name, *parameters))
 
     def vm(self, oid: int) -> etree._Element:
-        """Return a VM's XML without its firewall rules and history, which may have megabytes."""
+        """Return a VM's XML without firewall rules, scheduled actions and earlier history records.
+
+        Those parts may have megabytes.
+        """
         return parse(views.brief(self.call("one.vm.info"), oid))
 
     def network(self, oid: int) -> etree._Element:

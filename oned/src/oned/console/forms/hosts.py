@@ -81,7 +81,7 @@ class Check(Form):
     TITLE = "Check"
 
     def call(self) -> ApiCall:
-        """Build the ``one.host.check`` call for the host."""
+        """Build the ``one.host.check`` call, which checks the host for problems immediately."""
         return ApiCall("one.host.check", self.id)
 
 

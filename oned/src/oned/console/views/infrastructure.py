@@ -1,4 +1,4 @@
-"""The views of one host, and of one network with its leases."""
+"""The web console's views (JSON documents) of one host, and of one network with its leases."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class HostView(ObjectView):
     RIGHT = Right.ADMIN
 
     async def details(self) -> Json:
-        """Return the host's summary, with its reported warnings, stray VMs and hardware."""
+        """Return the host's summary, with its warnings, zombie and orphan VMs, and hardware."""
         host = self.viewer.document("one.host.info", self.query.id)
         reported = {name.lower(): f"TEMPLATE/{name}" for name in _REPORTED}
         return summaries.host_row(host) | texts(host, **reported)

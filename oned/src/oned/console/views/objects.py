@@ -1,4 +1,9 @@
-"""The views of one image, datastore, marketplace app, security group or VM template."""
+"""The views of one image, datastore, marketplace app, security group or VM template.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes. An object's *summary* is its row in a list, and its *sharing* says who may
+use it.
+"""
 
 from __future__ import annotations
 
@@ -32,14 +37,18 @@ class ObjectView(View):
     JOINED: ClassVar[tuple[str, ...]] = ()
 
     def stamp(self) -> Hashable:
-        """Return a value that changes with the object, and with the tables in ``JOINED``."""
+        """Return a value that changes with the object, or with other tables that the view shows.
+
+        A subclass lists those tables in ``JOINED``.
+        """
         changed = self.shared.journal.of(self.KIND.table, self.query.id)
         return changed, self.viewer.versions(*self.JOINED)
 
     async def read(self) -> Json:
-        """Return ``details`` plus ``may_manage``, which says whether to show the edit buttons.
+        """Return the dict from ``details``, plus ``may_manage``: whether the user may edit the
+        object.
 
-        With that right, a shareable object also gets ``users``, which describes who may use it.
+        If they may, and the object can be shared, ``users`` lists phrases that say who may use it.
         """
         shown = await self.details()
         call = self.viewer.call()
@@ -69,7 +78,7 @@ def sharing(element: etree._Element) -> Json:
 
 
 def template_of(element: etree._Element) -> Template:
-    """Read the TEMPLATE of an object as the API has shown it."""
+    """Parse the TEMPLATE element of an object's XML into a ``Template``."""
     return Template.parse(etree.tostring(element.findall("TEMPLATE")[0], encoding="unicode"))
 
 

@@ -1,6 +1,9 @@
 """Console views of the work in progress on the VMs and images that the user may see.
 
 An *operation* is a change to a VM that takes several steps. An *order* is one action on a host.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes.
 """
 
 from __future__ import annotations
@@ -45,7 +48,11 @@ class LocalOperationsView(View):
         return viewer.versions(orders.TABLE, OPERATIONS.name), progress
 
     async def read(self) -> Json:
-        """Return the ``rows`` of the work in progress, and how many ``more`` objects are busy."""
+        """Return the work in progress according to this server's database.
+
+        ``rows`` lists the operations and orders. ``more`` counts the busy objects that are not
+        listed.
+        """
         return await self._describe(self._subjects())
 
     def _subjects(self) -> dict[str, list[int]]:
@@ -77,9 +84,10 @@ class LocalOperationsView(View):
         return visible
 
     async def _describe(self, subjects: dict[str, list[int]]) -> Json:
-        """Return the ``rows`` of these objects' work, oldest first, for ``SHOWN`` of each kind.
+        """Return the work in progress on ``subjects``, which maps "vm" and "image" to IDs.
 
-        ``more`` counts the objects that were left out.
+        ``rows`` lists the operations and orders, oldest first, of the first ``SHOWN`` objects of
+        each kind. ``more`` counts the objects that were left out.
         """
         rows: list[Json] = []
         for kind, ids in subjects.items():
@@ -119,7 +127,11 @@ class OperationsView(LocalOperationsView):
     """The operations as the leader sees them, if it answers."""
 
     async def read(self) -> Json:
-        """Return the work in progress as the leader reports it, or else from local tables."""
+        """Return the work in progress, as ``rows`` and a count of ``more`` busy objects.
+
+        If there is any, a follower asks the leader, which alone has the progress. Without an answer
+        it uses its own database.
+        """
         subjects = self._subjects()
         viewer = self.viewer
         if self._is_busy and (leader := viewer.api.dispatcher.leader.followed()):

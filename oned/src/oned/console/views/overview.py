@@ -1,4 +1,8 @@
-"""The views of the console's start page: capacity, problems, and what an empty zone lacks."""
+"""The views of the console's start page: capacity, problems, and what an empty zone lacks.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +57,10 @@ def _host(body: str) -> _Host:
 
 
 def _datastore(body: str) -> tuple[Datastore, Space | None]:
-    """Parse a datastore's XML. Also return its space, or None if that is not to be counted."""
+    """Parse a datastore's XML, and return the datastore and its measured space.
+
+    The space is None for backup, unmeasured and per-host datastores, which the zone's total omits.
+    """
     store = Datastore.parse(body)
     return store, capacity.of_datastore(store)
 
@@ -94,9 +101,10 @@ class OverviewView(Paced):
         }
 
     async def _shared_hardware(self) -> Json:
-        """Return the CPU, memory and storage totals, from a shared cache for administrators.
+        """Return the CPU, memory and storage totals of the hosts and datastores that the user sees.
 
-        All administrators see the same totals, which with 1,250 hosts are most of a read's cost.
+        Administrators all see the same totals, and share a cached result. With 1,250 hosts,
+        computing it takes most of the view's time.
         """
         viewer = self.viewer
         cache = self.shared.cache
@@ -146,7 +154,11 @@ class OverviewView(Paced):
         }
 
     def _basics(self, counts: Json, has_datastore: bool) -> Json:
-        """Return whether the user sees any host, image datastore, image, network and template."""
+        """Return a flag for each prerequisite of a first VM: whether the user sees at least one.
+
+        The keys are hosts, datastores, images, networks and templates. ``has_datastore`` gives the
+        second.
+        """
         return {
             "hosts": any(counts["hosts"].values()),
             "datastores": has_datastore,

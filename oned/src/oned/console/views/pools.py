@@ -2,6 +2,10 @@
 
 A *group* is a state or type by which a list can be filtered. A *column* is a function that extracts
 one value from an object's stored XML.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes. A ``Pool`` describes one list. Backups and other images are in separate
+lists.
 """
 
 from __future__ import annotations
@@ -44,7 +48,11 @@ _IMAGE_GROUP = grouped("STATE", summaries.IMAGE_GROUPS, "busy")
 
 
 def _images(*, are_backups: bool) -> Column:
-    """Return the column that gives the state group of only backups, or of only other images."""
+    """Return a column that maps an image's XML to its state group, such as "ready".
+
+    The column returns None, which hides the image, for non-backups if ``are_backups`` is set, and
+    for backups otherwise.
+    """
 
     def group_of(body: str) -> Any:
         """Return the image's state group, or None if it belongs in the other list."""
@@ -71,8 +79,15 @@ def _pool(
 ) -> Pool:
     """Build a ``Pool`` that is searched by names, and sortable by name, owner and group.
 
-    ``sorts`` adds columns to sort by, and ``row_sorts`` row fields, separated by spaces. See
-    ``Pool`` for the other arguments.
+    Args:
+        model: the class of the listed objects.
+        method: the API's list method, followed by its parameters.
+        row: converts an object's XML into the dict that the list shows.
+        row_sorts: keys of that dict to sort by, separated by spaces.
+        groups: the names of the groups.
+        group_of: the column that gives an object's group.
+        sorts: further columns to sort by, by name.
+        more: other attributes of ``Pool``.
     """
     sorts = {**_BY_NAME, "group": group_of, **sorts}
     fields = tuple(row_sorts.split())

@@ -1,4 +1,8 @@
-"""Turns the XML of an object into its row in a list, and sorts states into a few groups."""
+"""Converts an object's XML into its *row*: the dict that the web console shows in a list.
+
+A row has the object's ID and name, and its main figures. Its ``group``, if any, is a coarse state
+or type by which the list can be filtered, such as "running".
+"""
 
 from __future__ import annotations
 
@@ -176,7 +180,9 @@ def network_row(network: etree._Element) -> Json:
         | texts(network, driver="VN_MAD", bridge="BRIDGE", vlan="VLAN_ID")
         | numbers(network, used="USED_LEASES")
         | {
-            "size": float(sum(int(each.findtext("SIZE") or 0) for each in ranges)),
+            "size": float(
+                sum(int(address_range.findtext("SIZE") or 0) for address_range in ranges)
+            ),
             "first": next(filter(None, map(address, ranges)), ""),
         }
     )

@@ -1,4 +1,8 @@
-"""The devices, snapshots, scheduled actions and backups of a VM, for its pages."""
+"""The devices, snapshots, scheduled actions and backups of a VM, for its pages.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes. A *row* is the dict for one line of a table.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The views of one VM: its details, its placement, its screen, and the template of a new one."""
+"""The views of one VM: its details, its placement, its screen, and the template of a new one.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,7 @@ _RIGHTS_OF_KINDS = {
 
 
 def log_entries(log: etree._Element) -> list[Json]:
-    """Return the newest entries of ``one.vm.log``, oldest first."""
+    """Return the last ``LOG_ENTRIES`` entries in a VM's log XML as dicts, oldest first."""
     return [
         numbers(entry, time="TIME") | texts(entry, severity="SEVERITY", message="MESSAGE")
         for entry in log.findall("ENTRY")[-LOG_ENTRIES:]
@@ -141,7 +145,11 @@ class ScreenView(_OfVm):
     """Whether the screen can be opened. A browser is not told why a WebSocket was refused."""
 
     async def read(self) -> Json:
-        """Return the VNC screen's host and password and whether noVNC exists, or a ``refusal``."""
+        """Return what the browser needs to open the VM's VNC screen.
+
+        That is the host, the VNC password, and whether noVNC is installed. If the screen cannot be
+        opened, the result has only ``refusal``, with the reason.
+        """
         vm = self.viewer.vm(self.query.id)
         try:
             destination = tunnels.resolve(self.viewer.call(), tunnels.Wanted(self.query.id, "vnc"))

@@ -1,6 +1,9 @@
 """The views of the Zone page, which combine each server's own status report. They need no leader.
 
 A server's *fitness* says whether faults (*impairments*) make it less fit to lead.
+
+A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
+its ``stamp`` changes.
 """
 
 from __future__ import annotations
@@ -94,9 +97,10 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
 
 
 def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Concern]:
-    """Add ``fitness`` to the rows in ``servers``, and return the zone's current problems.
+    """Set ``fitness`` in the dicts of ``servers``, and return the zone's current problems.
 
-    Both are combined from the ``reports`` that have readable fitness data, in order of preference.
+    The data comes from the status ``reports``, of which earlier ones take precedence. Unreadable
+    reports are skipped, and a server that no report covers is left unchanged.
     """
     views = []
     for report in reports:
