@@ -134,8 +134,8 @@ class KubernetesHook:
     def check(self, arguments: Sequence[str]) -> None:
         """Raise ``ConfigError`` for invalid arguments, or for a leader hook outside a pod.
 
-        For a leader hook, this also enables ``witness``, which identifies the Kubernetes cluster
-        that the server runs in.
+        For a leader hook, this also enables ``witness``, which notes the log's position on the
+        slice so that a rollback of all volumes can be detected.
         """
         if _parse(arguments).side is Side.FOLLOWER:
             return

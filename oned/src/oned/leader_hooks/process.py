@@ -55,6 +55,7 @@ class _Output:
     """
 
     def __init__(self) -> None:
+        """Create the pipe for a program's output, and have the event loop read from it."""
         self._kept = bytearray()
         self._dropped = 0
         self._read, self.write = os.pipe()

@@ -34,6 +34,9 @@ class Costly:
     """
 
     def __init__(self, good_seconds: float, bad_seconds: float) -> None:
+        """Cache a check's success for ``good_seconds``, and a repeated failure for
+        ``bad_seconds``.
+        """
         self._good_seconds = good_seconds
         self._bad_seconds = bad_seconds
         self._error = ""

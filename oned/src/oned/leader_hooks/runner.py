@@ -113,9 +113,10 @@ class _Executable:
     stand_in: _StandIn | None = None
 
     async def rehearse(self, *, afresh: bool) -> str:  # noqa: ARG002
-        """Return why the program could not start or its floating IPs not be held, or "".
+        """Return why the program could not start, or why its floating IPs could not be held.
 
-        This also updates ``changed_ns``, and checks a changed script's use of sudo again.
+        Returns "" if there is no such obstacle. This also records the file's ctime. If a ``vip.sh``
+        has changed, it is checked again for whether it needs sudo.
         """
         before = self.changed_ns
         if trouble := await asyncio.to_thread(self._file_trouble):
@@ -131,7 +132,9 @@ class _Executable:
         return why_not_executable(self.path)
 
     def addresses(self) -> tuple[Floating, ...]:
-        """Return the addresses that it adds, if it takes the arguments of ``vip.sh``."""
+        """Return the floating IPs in the arguments, or () unless they are like those of
+        ``vip.sh``.
+        """
         return named_addresses(self.arguments)
 
     async def run(self, occasion: Occasion) -> None:
@@ -163,7 +166,10 @@ class _StandIn(_ResidentHook):
     run_script: Callable[[Occasion], Awaitable[None]]
 
     async def run(self, occasion: Occasion) -> None:
-        """Run the resident hook and the script concurrently. Only the former's failure counts."""
+        """Run the resident hook concurrently with the script that it replaces for lack of sudo.
+
+        A failure of the resident hook is raised. The script's failure is only logged.
+        """
         script = Supervisor().awaited("hook script", self._run_script(occasion))
         try:
             await self.resident.run(self.arguments, occasion)
@@ -255,9 +261,9 @@ class HookRunner:
         return self._health.repairs
 
     def note_result(self, *, is_missing: bool) -> None:
-        """Record whether this leader lacks a floating IP, and if so, rerun its finished hook.
+        """Record whether this leader lacks a floating IP that its hook should have added.
 
-        A rerun happens no sooner than ``RERUN_SECONDS`` after the last run.
+        If it does, and the hook finished at least ``RERUN_SECONDS`` ago, another run is scheduled.
         """
         self._is_address_missing = is_missing
         if is_missing and time.monotonic() >= self._rerun_at and not self._closing.is_set():
@@ -372,7 +378,7 @@ class HookRunner:
         return hook
 
     def _request(self, side: Side, term: int) -> None:
-        """Have the worker task run the hook for this role and term, and start it if necessary.
+        """Schedule the hook for this role and term, starting the worker task if it is not running.
 
         Does nothing if that is already the latest request, or the runner is closing.
         """
@@ -385,7 +391,11 @@ class HookRunner:
             self._worker.keep("hooks", self._work)
 
     async def _work(self) -> None:
-        """Run the hook of the latest role after each request, until the runner closes."""
+        """Run the hook of the latest role whenever one is scheduled, until the runner closes.
+
+        Failures are retried, and the floating IPs that a leader's script adds are renewed. While
+        hooks are suspended, only ``kubernetes`` runs.
+        """
         self._newer.set()  # After a restart, run the hook of the current role again.
         while not (self._closing.is_set() and not self._newer.is_set()):
             await background.first(self._newer.wait(), self._closing.wait())
@@ -426,9 +436,9 @@ class HookRunner:
             await self._floating.expire(added)
 
     async def _renew(self, addresses: Sequence[Floating]) -> None:
-        """Renew the addresses that a script adds, until cancelled.
+        """Renew the floating IPs that a script adds, until cancelled.
 
-        Log a ``HookError`` and return.
+        A ``HookError`` is logged, and ends the renewals.
         """
         try:
             await self._floating.hold(addresses, added=False)
@@ -451,10 +461,11 @@ class HookRunner:
                     return
 
     async def _attempt(self, hook: _Runnable, occasion: Occasion) -> tuple[str, str | None]:
-        """Run a hook once, and cancel it if a new role arrives and its ``patience`` runs out.
+        """Run a hook once. If a new role arrives, cancel it after ``hook.patience`` more seconds.
 
         Returns:
-            ``success``, ``failed`` or ``replaced``, and the error message or None.
+            The outcome, which is "success", "failed" or, if cancelled, "replaced"; and a failure's
+            message, or None.
         """
         tasks = Supervisor()
         run = tasks.awaited(f"hook {occasion.side}", hook.run(occasion))

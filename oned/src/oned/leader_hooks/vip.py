@@ -48,7 +48,9 @@ class Vip:
         self._sudo = () if privileged else ("sudo", "-n")
 
     def check(self, arguments: Sequence[str]) -> None:
-        """Reject invalid arguments. See ``Resident``."""
+        """Raise ``ConfigError`` unless the arguments are ``leader|follower [interface
+        ip/cidr]...``.
+        """
         addresses.parse_arguments(arguments)
 
     async def run(self, arguments: Sequence[str], occasion: Occasion) -> None:

@@ -45,7 +45,9 @@ class ClusterWitness:
         return self._first_mark
 
     def marked(self, endpoint_slice: dict[str, Any]) -> dict[str, Any]:
-        """Return a slice that is about to be written, with the current mark."""
+        """Return a copy of the slice annotated with the current mark, or the slice itself
+        without one.
+        """
         if not (mark := self.mark()):
             return endpoint_slice
         metadata = endpoint_slice["metadata"]

@@ -119,7 +119,11 @@ class _Watch:
         return True
 
     def _probe(self) -> None:
-        """Send the next byte of the status line, or have ``with_probes`` yield one of the body."""
+        """Send the client one byte of its response early, to find out whether it is still there.
+
+        If the headers have been sent, this only requests the probe, and ``with_probes`` yields the
+        byte.
+        """
         connection = self._connection
         if self._is_responding:
             self._is_probe_due = True

@@ -19,7 +19,8 @@ def located(environment: Environment, config: Config, registered: str = "") -> E
     """Return the environment with an endpoint that other machines can reach.
 
     The first choice is the configured endpoint. The second is the one ``registered`` in the zone,
-    if it belongs to this machine. The last is the source address of the default route.
+    if it belongs to this machine. The last is a specific IPv6 listen address, or else the source
+    address of the default route. A default peer address is changed along with the endpoint.
     """
     if environment.is_located:
         return environment

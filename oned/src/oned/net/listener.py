@@ -359,11 +359,18 @@ class Listener:
         accepted.close()
 
     async def _open(self, connection: _Connection, accepted: socket.socket) -> None:
-        """Hand a connection to the HTTP server, after the TLS handshake if there is one."""
+        """Hand a connection to the HTTP server, after the TLS handshake if there is one.
+
+        A throttled client waits first. The connection is closed if the handshake fails, or if the
+        client sends plain HTTP to a port that requires TLS.
+        """
         handler: Handler | None = None
 
         def protocol() -> Any:
-            """Create and register the connection's HTTP handler; return it, or its ``front``."""
+            """Create and register the connection's HTTP handler, and return the asyncio protocol.
+
+            That is the handler, wrapped by the listener's ``front`` callback if there is one.
+            """
             nonlocal handler
             handler = Handler(self._server)
             self._by_protocol[handler] = connection

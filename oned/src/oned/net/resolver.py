@@ -136,7 +136,10 @@ class Resolver:
         return hosts
 
     def learn(self, host: str, address: str) -> None:
-        """Replace a name's addresses with one that its owner reported, if its DNS lookup fails."""
+        """Remember ``address``, which ``host`` itself has reported, as that name's only address.
+
+        Does nothing unless the name's DNS lookups are failing, and ``address`` is an IP address.
+        """
         with self._lock:
             if self.failure(host) and is_address(address):
                 self._remember(self._names[host], (address,))
@@ -147,12 +150,13 @@ class Resolver:
             self._start(host)
 
     async def resolve(self, host: str, *, max_age: float = 0.0) -> Resolved:
-        """Return the answer of DNS, or else the last addresses. Only an unknown name waits long.
+        """Return a name's addresses from DNS, or the remembered ones if DNS fails or is slow.
 
-        An answer is reused for ``max_age`` seconds.
+        With remembered addresses, this waits at most ``PATIENCE_SECONDS``. An answer is reused for
+        ``max_age`` seconds.
 
         Raises:
-            socket.gaierror: the name is unknown, and its lookup has failed.
+            socket.gaierror: no address is remembered, and the lookup has failed.
         """
         name = self._names.get(host)
         if name is None or not name.addresses:
@@ -293,10 +297,11 @@ class ServerResolver(AbstractResolver):
         port: int = 0,
         family: socket.AddressFamily = socket.AF_UNSPEC,  # noqa: ARG002
     ) -> list[ResolveResult]:
-        """Return the addresses of ``host`` from ``SERVERS``, in aiohttp's format.
+        """Resolve ``host`` with the process's resolver for servers, in aiohttp's format.
 
-        If DNS has not confirmed them and there is a ``confirmed`` callback, return its addresses
-        instead, or wait for DNS if it has none.
+        If DNS fails or is slow, the remembered addresses are returned. But a resolver with a
+        ``confirmed`` callback then returns only the addresses that the callback reports as safe,
+        and waits for DNS if there are none.
         """
         addresses, is_remembered = await SERVERS.resolve(host, max_age=self._max_age)
         if is_remembered and self._confirmed is not None:

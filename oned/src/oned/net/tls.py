@@ -93,6 +93,9 @@ class Certificates:
     """
 
     def __init__(self, which: str, files: tuple[Path, ...], load: Callable[[], Material]) -> None:
+        """Load the certificate of the port ``which`` with ``load``, and note the ``files`` to
+        watch.
+        """
         self.which = which
         self.server = Renewable(ssl.PROTOCOL_TLS_SERVER)
         self.client = Renewable(ssl.PROTOCOL_TLS_CLIENT)
@@ -359,7 +362,8 @@ def _first_to_expire(
 ) -> x509.Certificate | None:
     """Follow a certificate's issuers up to a trusted CA, and return the one that expires first.
 
-    A CA that is still trusted after a rotation, but no longer issues, does not count.
+    Returns None if neither ``trusted`` nor ``chain`` has its issuer. A CA that is still trusted
+    after a rotation, but no longer issues, does not count.
     """
     path = [certificate]
     while path[-1] not in trusted and (

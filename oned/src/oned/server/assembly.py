@@ -176,9 +176,10 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         logs.set_zone_id(api.changes.services.zone_id)
 
     def installed() -> None:
-        """Refresh the leader hooks, the logged zone ID and the services' credential files.
+        """Suspend or resume the leader hooks, and update the zone ID in logs, from the database.
 
-        Called at startup, and after the database was replaced.
+        It also has the credential files of OpenNebula's services written. Called at startup, and
+        after the database was replaced.
         """
         follow_activation()
         _provide_service_files(node, environment)
@@ -310,9 +311,11 @@ def _build_samples(api: ApiServer, node: Node, environment: Environment) -> Samp
 def _build_address_probes(
     api: ApiServer, node: Node, peers: Peers | None, config: Config, environment: Environment
 ) -> list[Probe[Any]]:
-    """Load the cached addresses of servers and hosts, and return the probes that maintain them.
+    """Load the cached IP addresses of servers and hosts, and return two probes of addresses.
 
-    The probes are also connected to the API's forwarder and the node's settings.
+    The first resolves the peers' names, and tells the API which cached addresses are safe for
+    forwarding calls. The second handles ``oned move``, and gives the node the members' new
+    addresses.
     """
     resolver.SERVERS.keep_in(environment.var / "server-addresses.json")
     resolver.HOSTS.keep_in(environment.var / "host-addresses.json")
@@ -327,9 +330,10 @@ def _build_address_probes(
 def _build_problem_displays(
     node: Node, api: ApiServer, feed: Feed, status: Callable[[], dict[str, object]]
 ) -> Console:
-    """Register the probes of status, objects and identity providers, and return the web console.
+    """Add the probes that list the zone's problems to the node, and return the web console.
 
-    The console shares their status report and their index of objects with problems.
+    The probes examine ``/status``, objects such as VMs and hosts, and the LDAP and OpenID
+    providers. The console uses the same status report and index of objects.
     """
 
     def report() -> dict[str, object]:

@@ -1,8 +1,9 @@
-"""Detects a database that was put here without a rebuild: a copied file, or a MySQL dump.
+"""Detects a database that was put here without a restore command: a copied file, or a MySQL dump.
 
-A *note*, the file ``<database>.home``, has the machine, inode and disk ID of the last run. This
-matters only for a server that leads alone, because the members of a larger zone reject each other's
-copies.
+Such a database is marked as a *copy*. Its zone then changes nothing on hosts until it has checked
+that its *original*, the zone from which the data came, no longer runs. A *note*, the file
+``<database>.home``, has the machine, inode and disk ID of the last run. This matters only for a
+server that leads alone, because the members of a larger zone reject each other's copies.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ _log = structlog.get_logger()
 
 
 def note_restored(database: Path) -> None:
-    """Record that a restored database has not run anywhere yet."""
+    """Write an empty note, which says that the restored ``database`` has not run anywhere yet."""
     backup.write_whole(_note(database), b"")
 
 
@@ -68,8 +69,10 @@ def _leads_alone(store: Store, *, solo: bool) -> bool:
 def _mark(store: Store, config: Config, *, solo: bool) -> None:
     """Mark the database as a copy, so that the zone looks for its original before it acts.
 
-    Apply the log, and restart it with one change: the mark, the precautions of a restore, an audit
-    record and, on a solo server, a new history ID.
+    This applies the whole Raft log, and begins a new log with a single change. That change has the
+    mark, an audit record, and the precautions of any restore, such as skipping IDs that the
+    original may have used. A solo server also gets a new history ID, which tells its data from the
+    original's.
     """
     store.apply_all()
     # A member keeps its history: a new one would stop the servers that have joined its zone since.

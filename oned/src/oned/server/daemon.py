@@ -61,7 +61,10 @@ _log = structlog.get_logger()
 
 
 def run(config: Config, environment: Environment) -> int:
-    """Serve until a signal, and return the exit code.
+    """Serve until a signal or a failure, and return the exit code.
+
+    First it sets up logging, restricts the permissions of the state files, deletes abandoned
+    scratch files, and raises the limit of open files.
 
     Raises:
         OnedError: the server cannot be started as configured.

@@ -61,7 +61,10 @@ class Authority:
 
     @property
     def issuing_first_pem(self) -> bytes:
-        """The trusted CAs in PEM, with this CA moved to the front unless it ``is_waiting``."""
+        """The trusted CA certificates in PEM, with this CA first.
+
+        If this CA replaces a lost one and may not issue yet, the order of ``ca.crt`` is kept.
+        """
         if self.is_waiting:
             return self.trusted_pem
         others = [ca for ca in self.trusted if ca != self.certificate]

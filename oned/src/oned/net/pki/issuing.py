@@ -81,12 +81,14 @@ def sign_server(
     days: int = SERVER_DAYS,
     is_lasting: bool = False,
 ) -> bytes:
-    """Return a server certificate (PEM) for a public key. See ``issue_server``.
+    """Return a certificate (PEM) for ``key`` that identifies the server ``name`` to its peers.
 
-    With ``is_lasting``, it is valid from the beginning of the CA.
+    It also names ``hosts``, and is valid for ``days``, but no longer than the CA. With
+    ``is_lasting``, its validity begins with the CA's.
 
     Raises:
-        PeerError: the name, a host or ``days`` is invalid.
+        PeerError: the name, a host or ``days`` is invalid, or the CA has expired or may not issue
+            yet.
     """
     uri = str(PeerIdentity(authority.zone_uuid, server_name(name)))
     names: list[x509.GeneralName] = [x509.UniformResourceIdentifier(uri)]
@@ -132,10 +134,13 @@ def sign_api(
     days: int = API_DAYS,
     is_lasting: bool = False,
 ) -> bytes:
-    """Return an API certificate (PEM) for a public key. See ``issue_api``.
+    """Return a TLS server certificate (PEM) for ``key`` and ``hosts``, for the API port.
+
+    It is valid for ``days``, but no longer than the CA. With ``is_lasting``, its validity begins
+    with the CA's.
 
     Raises:
-        PeerError: a host or ``days`` is invalid.
+        PeerError: ``hosts`` or ``days`` is invalid, or the CA has expired or may not issue yet.
     """
     if not hosts:
         raise PeerError("a certificate of the API names at least one host")

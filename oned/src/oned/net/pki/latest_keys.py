@@ -65,7 +65,11 @@ class LatestKeys:
             self.note_issued(name, certificate, server_id)
 
     def is_latest(self, name: str, key: ec.EllipticCurvePublicKey, server_id: int) -> bool:
-        """Return True if ``key`` is the member's latest, or preceded a latest key not yet used."""
+        """Return True if ``key`` is the latest key recorded for the server ``name``.
+
+        The previous key also counts until the latest has been used. A record with another
+        ``server_id`` never matches.
+        """
         latest = self._read(name)
         return (
             latest is not None

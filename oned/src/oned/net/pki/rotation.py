@@ -44,7 +44,10 @@ class Stage(IntEnum):
 
 
 def rotate(directory: Path) -> Stage:
-    """Advance the CA in ``directory`` by one stage. Safe to repeat after an interruption.
+    """Advance the CA in ``directory`` by one stage, and return the stage reached.
+
+    If no rotation is in progress, this creates a new CA and begins one. An interrupted call is safe
+    to repeat.
 
     Raises:
         PeerError: a file is missing, invalid or cannot be written.
