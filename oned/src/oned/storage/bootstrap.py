@@ -167,7 +167,10 @@ def _added_by_levels(
 
 
 def _default_vdc(after: int, config: Config, content: _Content) -> Iterator[Statement]:
-    """Return the statements that create the default VDC, in a zone that had level ``after``."""
+    """Return the statements that create the default VDC.
+
+    ``after`` is the zone's level before the upgrade.
+    """
     gets_rules = after < Level.VMS
     return grants.first_rows(
         config, content.groups, lambda rule: gets_rules or content.rules.equal_to(rule)
@@ -205,15 +208,20 @@ def forced_bootstrap_change(
 ) -> Change:
     """Return the change that makes ``server`` the zone's only member; None means a solo server.
 
-    The content gets a new history, so that the excluded servers cannot rejoin with their data.
+    The zone gets a new history ID, so that the excluded servers cannot rejoin with their data, and
+    a new secret with which its servers prove their membership.
 
     Args:
-        reader: the content.
+        reader: reads the zone's current tables.
         server: its ID is marked as allocated.
         now: seconds since the epoch.
-        oneadmin: the administrator's name and new password; unchanged if None.
+        oneadmin: the administrator's name and new password. That user is also enabled, and set to
+            the ``core`` driver. Unchanged if None.
         endpoint: the zone's new endpoint; unchanged if None.
         token: generates secrets; see ``Sources``.
+
+    Raises:
+        StorageError: the tables have no zone, or the administrator has another name.
     """
     zone = Zone.load(reader, membership.zone_id(reader))
     if zone is None:

@@ -76,7 +76,9 @@ def is_by_statement(error: BaseException) -> bool:
 
 
 def is_by_schema(error: BaseException) -> bool:
-    """Whether the statement names a table or a column that is not there."""
+    """Return True for SQLite's generic ``SQLITE_ERROR``, which is taken to mean a missing table
+    or column.
+    """
     return _code(error) == sqlite3.SQLITE_ERROR
 
 
@@ -158,13 +160,20 @@ class Engine(Protocol):
         """Open a connection with an empty cache at the current state. The caller closes it."""
 
     def forget_cache(self, *, restart: bool) -> None:
-        """Drop the next slice of the file from the page cache. ``restart`` allows a new pass."""
+        """Drop the next slice of the database file from the page cache, so that it is read from
+        disk again.
+
+        At the end of the file, start over if ``restart`` is set, and otherwise do nothing.
+        """
 
     def sync(self) -> None:
         """Make all committed transactions durable."""
 
     def checkpoint(self) -> bool:
-        """Copy the write-ahead log into the main file; return False if a reader held some back."""
+        """Copy the write-ahead log into the main file.
+
+        Return False if an open reader prevented a part of it from being copied.
+        """
 
     def close(self) -> None: ...
     def put_aside(self, *, foreign: bool = False) -> Path:

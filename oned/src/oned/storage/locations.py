@@ -1,6 +1,8 @@
 """Where backups are kept: files of a directory (``file:``) or objects of a bucket (``s3:``).
 
 S3 credentials come from the standard ``AWS_*`` variables, and never appear in messages.
+
+A *place* is one file or folder of either kind. Failed operations raise ``StorageError``.
 """
 
 from __future__ import annotations
@@ -61,11 +63,14 @@ class Place(Protocol):
     """A file or folder, in a directory or a bucket."""
 
     def put(self, path: Path, *, replace: bool) -> None:
-        """Store the file ``path`` here, atomically."""
+        """Copy the local file ``path`` to this place atomically.
+
+        Overwrite a file only with ``replace``.
+        """
         ...
 
     def fetch(self, path: Path) -> None:
-        """Copy the file to ``path``."""
+        """Copy the file at this place to the local ``path``."""
         ...
 
     def delete(self) -> None:
@@ -77,7 +82,7 @@ class Place(Protocol):
         ...
 
     def below(self, name: str) -> Place:
-        """A file or folder in this folder."""
+        """Return the place of the file or folder ``name`` in this folder. It need not exist."""
         ...
 
     def files(self) -> list[str]:
@@ -85,7 +90,10 @@ class Place(Protocol):
         ...
 
     def files_after(self, name: str) -> list[str]:
-        """Like ``files``, for the names that sort after ``name``, in a folder without folders."""
+        """Return the names of this folder's files that sort after ``name``.
+
+        It must have no subfolders.
+        """
         ...
 
     def folders(self) -> list[str]:
@@ -125,6 +133,11 @@ class Directory:
     path: Path
 
     def put(self, path: Path, *, replace: bool) -> None:
+        """Copy the file ``path`` to this place atomically. Overwrite a file only with ``replace``.
+
+        Missing parent directories are created. Storing a ``.bck`` file also deletes old temporary
+        files beside it.
+        """
         target = self.path
         if target.exists() and not replace:
             raise StorageError(f"{target} exists: choose another name, or -f replaces it")
@@ -138,6 +151,7 @@ class Directory:
             raise translated(error, f"write the backup {target}") from error
 
     def fetch(self, path: Path) -> None:
+        """Copy the file at this place to ``path``."""
         if not self.path.is_file():
             raise StorageError(f"there is no backup {self.path}")
         try:
@@ -146,6 +160,7 @@ class Directory:
             raise translated(error, f"read the backup {self.path}") from error
 
     def delete(self) -> None:
+        """Delete the file at this place, if it exists, and sync its directory."""
         try:
             self.path.unlink(missing_ok=True)
             if self.path.parent.is_dir():
@@ -154,32 +169,40 @@ class Directory:
             raise translated(error, f"delete the backup {self.path}") from error
 
     def listed(self) -> list[Stored]:
+        """Return the newest ``LISTED_MAX`` backups (``*.bck``) in this directory, oldest first."""
         try:
-            found = [
-                Stored(each.as_uri(), stat.st_size, datetime.fromtimestamp(stat.st_mtime, UTC))
-                for each in self.path.absolute().glob(f"*{SUFFIX}")
-                if not each.name.startswith(".") and each.is_file() and (stat := each.stat())
+            backups = [
+                Stored(file.as_uri(), stat.st_size, datetime.fromtimestamp(stat.st_mtime, UTC))
+                for file in self.path.absolute().glob(f"*{SUFFIX}")
+                if not file.name.startswith(".") and file.is_file() and (stat := file.stat())
             ]
         except OSError as error:
             raise translated(error, f"list {self.path}") from error
-        return _bounded(found)
+        return _bounded(backups)
 
     def below(self, name: str) -> Directory:
+        """Return the place of the entry ``name`` in this directory. It need not exist."""
         return Directory(self.path / name)
 
     def files(self) -> list[str]:
+        """Return the names of the files in this directory, or [] if it does not exist."""
         return self._names(are_folders=False) if self.path.is_dir() else []
 
     def files_after(self, name: str) -> list[str]:
+        """Return the names of this directory's files that sort after ``name``."""
         return [each for each in self.files() if each > name]
 
     def folders(self) -> list[str]:
+        """Return the names of this directory's subdirectories."""
         return self._names(are_folders=True)
 
     def _names(self, *, are_folders: bool) -> list[str]:
+        """Return the names of the subdirectories if ``are_folders``, and else of all other
+        entries.
+        """
         try:
-            with os.scandir(self.path) as found:
-                return [each.name for each in found if each.is_dir() == are_folders]
+            with os.scandir(self.path) as entries:
+                return [entry.name for entry in entries if entry.is_dir() == are_folders]
         except OSError as error:
             raise translated(error, f"list {self.path}") from error
 
@@ -198,6 +221,11 @@ class Bucket:
         return f"Bucket({self._url(self.key)!r})"
 
     def put(self, path: Path, *, replace: bool) -> None:
+        """Upload the file ``path`` to this key. Overwrite an object only with ``replace``.
+
+        If the stored object has another size than the file, it is deleted and ``StorageError`` is
+        raised.
+        """
         import obstore  # noqa: PLC0415 - 10 MB that no other command needs
 
         store = self._store()
@@ -214,6 +242,10 @@ class Bucket:
             )
 
     def fetch(self, path: Path) -> None:
+        """Download this object to ``path``.
+
+        Raise ``StorageError`` if it is incomplete or changes meanwhile.
+        """
         import obstore  # noqa: PLC0415
 
         store = self._store()
@@ -233,6 +265,7 @@ class Bucket:
             raise StorageError(f"{self._url(self.key)} did not arrive whole: try again")
 
     def delete(self) -> None:
+        """Delete the object with this key, if it exists."""
         import obstore  # noqa: PLC0415
 
         # S3 does not fail for a missing key, so "not found" means the bucket or the user.
@@ -240,41 +273,55 @@ class Bucket:
             obstore.delete(self._store(), self.key)
 
     def listed(self) -> list[Stored]:
+        """Return the newest ``LISTED_MAX`` backups (``*.bck``) directly under this key, oldest
+        first.
+        """
         import obstore  # noqa: PLC0415
 
         with self._translated("list"):
-            found = [
-                Stored(self._url(each["path"]), each["size"], each["last_modified"])
+            backups = [
+                Stored(self._url(metadata["path"]), metadata["size"], metadata["last_modified"])
                 for part in obstore.list(self._store(), prefix=self.key or None)
-                for each in part
-                if str(PurePosixPath(each["path"]).parent) in (self.key, self.key or ".")
-                and each["path"].endswith(SUFFIX)
+                for metadata in part
+                if str(PurePosixPath(metadata["path"]).parent) in (self.key, self.key or ".")
+                and metadata["path"].endswith(SUFFIX)
             ]
-        return _bounded(found)
+        return _bounded(backups)
 
     def below(self, name: str) -> Bucket:
+        """Return the place with the key ``<this key>/<name>``, which shares this S3 client."""
         return Bucket(self.bucket, f"{self.key}/{name}".lstrip("/"), self.environ, self._client)
 
     def files(self) -> list[str]:
+        """Return the names, without their folder, of the objects directly under this key."""
         return [PurePosixPath(each["path"]).name for each in self._listing()["objects"]]
 
     def files_after(self, name: str) -> list[str]:
+        """Return the names of this folder's objects that sort after ``name``.
+
+        It must have no subfolders.
+        """
         import obstore  # noqa: PLC0415
 
         with self._translated("list"):
-            found = obstore.list(self._store(), self.key, offset=f"{self.key}/{name}").collect()
-        return [PurePosixPath(each["path"]).name for each in found]
+            objects = obstore.list(self._store(), self.key, offset=f"{self.key}/{name}").collect()
+        return [PurePosixPath(metadata["path"]).name for metadata in objects]
 
     def folders(self) -> list[str]:
+        """Return the names of the folders (common prefixes) directly under this key."""
         return [PurePosixPath(each).name for each in self._listing()["common_prefixes"]]
 
     def _listing(self) -> Any:
+        """Return S3's listing of the ``objects`` and ``common_prefixes`` directly under this
+        key.
+        """
         import obstore  # noqa: PLC0415
 
         with self._translated("list"):
             return obstore.list_with_delimiter(self._store(), prefix=self.key or None)
 
     def _size(self, store: S3Store) -> int | None:
+        """Return the size of this object in bytes, or None if it does not exist."""
         import obstore  # noqa: PLC0415
 
         try:
@@ -284,11 +331,15 @@ class Bucket:
             return None
 
     def _store(self) -> S3Store:
+        """Return the shared S3 client, creating it on first use."""
         if not self._client:
             self._client.append(self._connect())
         return self._client[0]
 
     def _connect(self) -> S3Store:
+        """Build an S3 client with the region, endpoint, CA and credentials from the ``AWS_*``
+        variables.
+        """
         from obstore.store import S3Store  # noqa: PLC0415
 
         given = self.environ
@@ -323,19 +374,27 @@ class Bucket:
             return S3Store(self.bucket, client_options=client, retry_config=retries, **settings)
 
     def credential_variables(self) -> tuple[str, ...]:
-        """Name the variables that have the credentials, or raise ``StorageError``."""
-        given = self.environ
-        needed = next((it for it in (_KEYS, VARIABLES) if any(map(given.get, it))), None)
+        """Return the names of the environment variables that supply the credentials.
+
+        These are the static keys if either is set, and otherwise those of a web identity. Raises
+        ``StorageError`` if one of them is missing.
+        """
+        environ = self.environ
+        needed = next((names for names in (_KEYS, VARIABLES) if any(map(environ.get, names))), None)
         if needed is None:
             raise StorageError(
                 f"s3://{self.bucket} needs {' and '.join(_KEYS)} set, or {' and '.join(VARIABLES)}"
             )
-        if missing := [name for name in needed if not given.get(name)]:
+        if missing := [name for name in needed if not environ.get(name)]:
             raise StorageError(f"s3://{self.bucket} needs {missing[0]} set")
         return needed
 
     def _credentials(self, region: str) -> dict[str, Any]:
-        """Return keys or their provider. With neither, obstore would ask a metadata address."""
+        """Return the ``S3Store`` arguments with static keys, or with a web identity provider.
+
+        Raises ``StorageError`` if neither is configured, because obstore would then ask a metadata
+        address.
+        """
         given = self.environ
         if self.credential_variables() is VARIABLES:
             return {"credential_provider": WebIdentity(given, region)}
@@ -343,9 +402,15 @@ class Bucket:
         return {name.removeprefix("AWS_").lower(): given[name] for name in names if given.get(name)}
 
     def _url(self, key: str) -> str:
+        """Return the ``s3://`` URL of ``key`` in this bucket."""
         return f"s3://{self.bucket}/{key}"
 
     def _translated(self, doing: str, *, may_be_missing: bool = False) -> _Translated:
+        """Return a context manager that raises errors as ``StorageError``: "cannot <doing> <URL>:
+        ...".
+
+        With ``may_be_missing``, a ``FileNotFoundError`` passes through unchanged.
+        """
         what = f"cannot {doing} {self._url(self.key)}"
         return _Translated(what, self._client, may_be_missing=may_be_missing)
 
@@ -354,7 +419,12 @@ class _Translated:
     """Converts the S3 client's exceptions into a one-line ``StorageError`` without the request."""
 
     def __init__(self, what: str, clients: list[S3Store], *, may_be_missing: bool) -> None:
-        """With ``may_be_missing``, a ``FileNotFoundError`` passes through unchanged."""
+        """Set up the conversion of errors into a ``StorageError`` whose message begins with
+        ``what``.
+
+        A failure of the ``clients`` to get credentials is preferred as the reason. With
+        ``may_be_missing``, a ``FileNotFoundError`` passes through unchanged.
+        """
         self._may_be_missing = may_be_missing
         self._what = what
         self._clients = clients
@@ -363,11 +433,16 @@ class _Translated:
         return None
 
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
+        """Raise the block's exception as a one-line ``StorageError`` without credentials.
+
+        A ``StorageError`` passes through unchanged, as does a ``FileNotFoundError`` with
+        ``may_be_missing``.
+        """
         if error is None or not isinstance(error, Exception) or isinstance(error, StorageError):
             return
         if isinstance(error, FileNotFoundError) and self._may_be_missing:
             return
-        for identity in (each.credential_provider for each in self._clients):
+        for identity in (client.credential_provider for client in self._clients):
             if isinstance(identity, WebIdentity) and identity.failure:
                 raise StorageError(f"{self._what}: {identity.failure}") from None
         from obstore.exceptions import PermissionDeniedError, UnauthenticatedError  # noqa: PLC0415
@@ -377,7 +452,9 @@ class _Translated:
             PermissionDeniedError: _REFUSED,
             UnauthenticatedError: _REFUSED,
         }
-        text = next((text for each, text in reasons.items() if isinstance(error, each)), None)
+        text = next(
+            (text for error_type, text in reasons.items() if isinstance(error, error_type)), None
+        )
         raise StorageError(f"{self._what}: {text or _reason(error)}") from None
 
 
@@ -391,12 +468,16 @@ def _reason(error: Exception) -> str:
 
 
 def _bounded(found: list[Stored]) -> list[Stored]:
+    """Return the newest ``LISTED_MAX`` backups, oldest first."""
     return sorted(found, key=lambda each: each.modified)[-LISTED_MAX:]
 
 
 def _sweep(folder: Path) -> None:
-    """Remove temporary files of killed commands, which would fill the disk."""
-    for each in folder.glob(f".*{SUFFIX}.????????"):
+    """Delete the temporary backup files in ``folder`` that are older than ``LEFT_OVER_SECONDS``.
+
+    Killed commands leave them behind, and they would fill the disk.
+    """
+    for temporary in folder.glob(f".*{SUFFIX}.????????"):
         with suppress(FileNotFoundError):
-            if time.time() - each.stat().st_mtime > LEFT_OVER_SECONDS:
-                each.unlink()
+            if time.time() - temporary.stat().st_mtime > LEFT_OVER_SECONDS:
+                temporary.unlink()

@@ -1,4 +1,8 @@
-"""An in-memory summary of the stored log, so that a running server never has to scan it."""
+"""An in-memory summary of the stored log, so that a running server never has to scan it.
+
+The log is Raft's. A record is *large* if it has more than ``LARGE_RECORD`` bytes. A *purge* deletes
+the oldest records, and keeps about ``LARGE_RECORDS`` bytes of large ones at most.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +69,11 @@ class LogOutline:
         return None
 
     def last_excess(self) -> Index | None:
-        """Return the newest record that must be purged to meet ``LARGE_RECORDS``, if any."""
+        """Return the index up to which the log must be purged for its large records to fit their
+        limit.
+
+        Return None if they already fit.
+        """
         return self.index_at(self.size - LARGE_RECORDS) if self.size > LARGE_RECORDS else None
 
     @property
