@@ -1,4 +1,8 @@
-"""Chooses a host and a system datastore for a VM, or says why there is none."""
+"""Chooses a host and a system datastore for a VM, or says why there is none.
+
+A ``Request`` describes the VM's needs, and an *offer* a candidate host or datastore. A
+``Placement`` is the chosen host, datastore and networks. Nothing is reserved here.
+"""
 
 from __future__ import annotations
 
@@ -50,14 +54,16 @@ class DatastoreOffer(NamedTuple):
     score: float = 0
 
     def rank(self) -> tuple[bool, float, int]:
-        """Return the sort key: datastores that are ``is_native`` first, then by descending
-        score.
+        """Return the sort key: preferred datastores first, then by descending score, then by ID.
+
+        A preferred (``is_native``) one usually has the same storage backend as the VM's images.
         """
         return not self.is_native, -self.score, self.oid
 
     def on_host(self, needs: Capacity) -> Capacity:
-        """Return the part of ``needs`` that the host provides: no disk space if this one is
-        shared.
+        """Return the part of a VM's ``needs`` that its host must provide with this datastore.
+
+        If the datastore is shared, the disk space is 0. Otherwise ``needs`` is unchanged.
         """
         return needs._replace(disk_mb=0) if self.is_shared else needs
 
@@ -149,10 +155,11 @@ _CONDITIONS = (
 def choose(
     request: Request, hosts: Iterable[HostOffer], datastores: Sequence[DatastoreOffer]
 ) -> Placement:
-    """Return the first host that fits, with its datastore and networks. Later ones are skipped.
+    """Return a placement on the first of ``hosts`` that suits the VM, with the best datastore that
+    fits.
 
     Raises:
-        NoPlacement: none fits.
+        NoPlacement: no host suits it. The message gives the reasons.
     """
     hosts = _some(_full_ones_last(request.needs, hosts), "No hosts enabled to run VMs")
     for condition in _CONDITIONS:
@@ -240,7 +247,9 @@ def _suitable_datastores(
 
 
 def _some(candidates: Iterable[T], otherwise: str) -> Iterator[T]:
-    """Yield the candidates, or raise ``NoPlacement`` if there are none."""
+    """Yield the candidates, or raise ``NoPlacement`` with the message ``otherwise`` if there are
+    none.
+    """
     is_empty = True
     for candidate in candidates:
         is_empty = False

@@ -1,4 +1,8 @@
-"""Turns a VM and the system datastores into the input from which ``choice`` picks a host."""
+"""Turns a VM and the system datastores into the input from which ``choice`` picks a host.
+
+``offers`` has the available hosts and datastores. ``screening`` has the results of the VM's SCHED_*
+requirement and rank expressions for them.
+"""
 
 from __future__ import annotations
 
@@ -37,10 +41,14 @@ def build_request(
     checks_quota: bool = True,
     planned: Mapping[int, int] | None = None,
 ) -> Request:
-    """Describe what a VM needs of its first or next host, and what its owner may use.
+    """Return the capacity that a VM needs, and the tests that its first or next host must pass.
 
-    A VM that moves keeps its datastore, and gets another port if its own is taken. ``planned`` has
-    the targets of other VMs whose migrations have not begun.
+    For a VM that already has a host, the console port and the right to its datastore are not
+    tested: it keeps the datastore, and gets another port if its own is taken.
+
+    ``keeps_memory`` means that the guest moves without a reboot. ``checks_quota`` also tests
+    cluster quotas. ``planned`` has the target hosts of other VMs whose migrations have not begun,
+    by VM ID.
     """
     moves = vm.lifecycle_state.is_on_host
     may = owners.rights(call, owners.of(call, vm))

@@ -107,11 +107,11 @@ class _Survey:
                 yield
 
     def _load(self) -> Sliced[None]:
-        """Load the candidate hosts and datastores, and the names of the hosts visible to the
-        caller.
+        """Load the candidate hosts and datastores, and the names of the hosts that the caller may
+        see.
 
-        The VM's own host and those that are not monitored get their reason instead of being
-        candidates.
+        The VM's current host, and hosts that are not MONITORED, are not candidates. The reason for
+        excluding each is recorded.
         """
         call = self._call
         vm = self._vm
@@ -133,7 +133,11 @@ class _Survey:
             yield
 
     def render(self) -> Parts:
-        """Yield XML for any notes, the chosen placement, and each visible host with its reason."""
+        """Yield XML for any notes, the chosen host, datastore and networks, and each host the
+        caller may see.
+
+        A host's REASON says why it cannot take the VM, and is empty if it can.
+        """
         state = self._vm.lifecycle_state
         if self._vm.lock:
             yield _note("The scheduler skips this VM while it is locked")

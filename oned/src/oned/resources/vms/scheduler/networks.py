@@ -49,9 +49,11 @@ class Candidates:
         self._clusters: dict[int, frozenset[int]] = {}
 
     def search(self) -> Iterator[None]:
-        """Return an iterator that finds the candidates in short steps.
+        """Return an iterator that finds and stores the best networks for each of the VM's automatic
+        NICs.
 
-        Exhaust it before ``choose``.
+        Each iteration does a little of the work, so that the caller can pause. Exhaust it before
+        calling ``choose``.
         """
         return iter(Paced(self._search()))
 
@@ -124,10 +126,11 @@ class Candidates:
 def _match(
     nic: int, options: Mapping[int, list[int]], holders: dict[int, int], seen: set[int]
 ) -> bool:
-    """Assign a network to ``nic`` in ``holders`` (NIC by network), and return True on success.
+    """Try to give ``nic`` a network that no other NIC has, and return True on success.
 
-    It gets its best free network, or one whose NIC can move to another (bipartite matching).
-    ``seen`` collects the networks that were tried.
+    ``options`` has each NIC's possible networks, best first. ``holders`` maps each assigned network
+    to its NIC, and is updated in place. If none is free, other NICs are moved to their alternatives
+    (bipartite matching). ``seen`` collects the networks that were tried.
     """
     for oid in sorted(options[nic], key=holders.__contains__):
         if oid not in seen:
@@ -167,7 +170,10 @@ def complete(draft: Draft, vm: Vm, cluster: int, connections: Connections) -> No
 
 
 def choose_for_hotplug(call: Call, vm: Vm, nic: dict[str, str]) -> int:
-    """Return the best network for another NIC of a deployed VM, without taking a lease."""
+    """Return the ID of the best network for ``nic``, which is to be attached to a deployed VM.
+
+    No lease is taken. Raise ``Failure`` if no network in the VM's cluster suits it.
+    """
     copy = replace(vm, spec=vm.spec.copy())
     nics.add_unconnected(Draft(call.again()), copy, nic)
     ((_, oid),) = _choose(call, copy, vm.current_history.cid)

@@ -22,6 +22,7 @@ class Ranking:
         self._sorted: list[HostOffer] = []
 
     def __iter__(self) -> Iterator[HostOffer]:
+        """Iterate over the hosts, first by fewest VMs and then by most free memory."""
         return iter(self._sorted)
 
     def copy(self) -> Ranking:
@@ -39,9 +40,10 @@ class Ranking:
             insort(self._sorted, offer, key=HostOffer.rank)
 
     def book(self, oid: int, needs: Capacity) -> None:
-        """Count one more VM on a host, subtract its CPU and memory, and re-sort the host.
+        """Count one more VM on host ``oid``, subtract the CPU and memory in ``needs``, and re-sort
+        the host.
 
-        Disk space is not subtracted, because it is measured.
+        Disk space is not subtracted, because it is measured. Only this in-memory ranking changes.
         """
         offer = self._by_id[oid]
         cpu, memory_kb, disk_mb = offer.free

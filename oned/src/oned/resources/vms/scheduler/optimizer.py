@@ -68,6 +68,11 @@ class Optimizer:
     """Computes ``moves``: the target of each guest that should migrate."""
 
     def __init__(self, hosts: list[Bin], search: Search, most_moves: int) -> None:
+        """Prepare to plan at most ``most_moves`` migrations among ``hosts``.
+
+        ``search(guest, targets, planned)`` finds the first target that may take the guest, given
+        the moves planned so far.
+        """
         self.moves: dict[Guest, Bin] = {}
         self._hosts = hosts
         self._search = search

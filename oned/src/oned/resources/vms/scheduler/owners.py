@@ -32,9 +32,11 @@ def of(call: Call, vm: Vm) -> Caller:
 
 @UPDATED.of(Vm)
 def _keep_group(draft: Draft, vm: Vm) -> None:
-    """Store the caller's group limit on a VM when an update changes its scheduling expressions.
+    """After an update of a VM, limit its scheduling to the group of the caller's login token.
 
-    So a login token for one group cannot steer the VM to the hosts of its owner's other groups.
+    This applies only if the token is limited to one group, and the update changes a SCHED_*
+    requirement or rank. So such a token cannot steer the VM to the hosts of its owner's other
+    groups.
     """
     if draft.call.caller.restricted:
         old = draft.call.view(Vm, vm.oid).template

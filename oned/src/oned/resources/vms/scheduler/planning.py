@@ -53,7 +53,10 @@ def compute(call: Call, cluster_id: int, offers: Offers) -> Sliced[list[Action]]
 
 
 def _guests(call: Call, host: Host) -> Iterator[Guest]:
-    """Yield the VMs that are on a host once their open migrations have ended."""
+    """Yield the host's VMs with their resource usage.
+
+    A migrating VM counts only for its destination.
+    """
     for oid in sorted(host.vms):
         by_role = {it.role: it for it in PLACEMENTS.find(call.reader, vm=oid)}
         placed = by_role.get(Role.TARGET) or by_role.get(Role.HOME)

@@ -145,7 +145,11 @@ def next_action(call: Call, oid: int) -> Action | None:
 
 
 def load_movable(call: Call, oid: int, host_id: int) -> Vm:
-    """Load a VM that a plan may take from this host, or raise a ``Failure``."""
+    """Load and return VM ``oid``, if a plan may migrate it away from host ``host_id``.
+
+    Raise ``Failure`` if it is not RUNNING there, is locked, has RESCHED set, or has dedicated
+    hardware.
+    """
     vm = call.load(Vm, oid)
     if vm.lifecycle_state is not State.RUNNING or vm.current_history.hid != host_id:
         raise action_error(f"The VM is no longer RUNNING on host {host_id}")
@@ -163,7 +167,11 @@ def target(call: Call, action: Action) -> Host:
 
 
 def migrate(draft: Draft, oid: int, host_id: int) -> None:
-    """Start a live migration of VM ``oid`` to a host in ``draft``, with a capacity check."""
+    """Add the start of a live migration of VM ``oid`` to host ``host_id`` to the transaction
+    ``draft``.
+
+    Raise ``Failure`` if the migration is refused, as when the host lacks capacity.
+    """
     move = LiveMigrate(host_id=host_id, enforce=True)
     lifecycle.start(draft, draft.edit(Vm, oid), move, cause="migrate by the cluster's plan")
 
@@ -188,7 +196,10 @@ def start(call: Call, action: Action) -> None:
 
 
 def skip(call: Call, action: Action, reason: str) -> None:
-    """Mark an action as failed, and give the reason in its VM's log."""
+    """Set an action's state to ERROR without migrating, and write ``reason`` to its VM's log.
+
+    Does nothing if the action has changed, or its plan is no longer being applied.
+    """
     if _is_due(call, action):
         with Draft(call) as draft:
             draft.put(ACTIONS, action._replace(state=ERROR, started=call.now))
@@ -198,7 +209,12 @@ def skip(call: Call, action: Action, reason: str) -> None:
 
 
 def settle(call: Call, oid: int) -> None:
-    """Mark a cluster's finished migrations DONE or ERROR, and its plan too after the last one."""
+    """Record the results of the finished migrations in the plan of cluster ``oid``, if it is
+    APPLYING.
+
+    An action becomes DONE if its VM is on the target host, and otherwise ERROR. Once all have
+    ended, the plan becomes DONE, or ERROR if any action failed.
+    """
     if _state(call, oid) != APPLYING:
         return
     with Draft(call) as draft:

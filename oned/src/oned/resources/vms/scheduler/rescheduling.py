@@ -1,4 +1,8 @@
-"""Finds other hosts for the VMs with RESCHED, a few at a time on each host."""
+"""Finds other hosts for the VMs with RESCHED, a few at a time on each host.
+
+``offers`` has the available hosts, and ``screening`` the results of the VM's SCHED_* expressions
+for them. A *fenced* host has been powered off or cut off after a failure.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +70,10 @@ def plan(call: Call, oid: int, offers: Offers, screening: Screening) -> int | No
 def choose_host(
     call: Call, oid: int, offers: Offers, screening: Screening, busy: Collection[int] = ()
 ) -> int:
-    """Choose another host for a VM, a busy one only if no other fits; or raise ``Failure``."""
+    """Return the ID of the best other host for VM ``oid``, or raise ``Failure`` if none fits.
+
+    A host whose ID is in ``busy`` is chosen only if no other fits.
+    """
     vm = call.load(Vm, oid)
     home = vm.current_history
     stores = [demands.own_datastore(call, vm)]

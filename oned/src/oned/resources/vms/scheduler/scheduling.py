@@ -3,6 +3,8 @@
 A ``Batch`` plans with the hosts as the leader has them in memory. ``carry_out`` reads only the
 chosen hosts and checks them again, so it does not wait for changes to the others.
 A ``Screening`` has the result of evaluating a VM's requirement and rank expressions.
+
+A ``Placement`` is the chosen host, datastore and networks. A CLONING VM waits for its images.
 """
 
 from __future__ import annotations
@@ -57,7 +59,10 @@ class Batch:
     """
 
     def __init__(self, offers: Offers, screening: Screening) -> None:
-        """Run the rest of ``screening``, and copy the free capacity of the hosts and datastores."""
+        """Start an empty batch, with its own copy of the free capacity of the hosts and datastores.
+
+        Any evaluation that ``screening`` has left is finished now, without pauses.
+        """
         for _ in screening.slices:  # finish what the caller has left
             pass
         self.placements: dict[int, Placement | None] = {}
@@ -115,8 +120,11 @@ class Batch:
         return True
 
     def _admits(self, vm: Vm) -> bool:
-        """Return True if a VM can reuse this batch's screening, and its VM group is not in the
-        batch.
+        """Return True if the VM can be planned in this batch.
+
+        It must have the same requirement and rank expressions, and no member of its VM group may be
+        in the batch. If it has automatic NICs, or the screening cannot be reused, it must be the
+        first VM.
         """
         if requirements(vm) != self._screening.wanted:
             return False
@@ -143,22 +151,34 @@ def plan(call: Call, oid: int, offers: Offers) -> Placement | None:
 
 
 def carry_out(call: Call, oid: int, placement: Placement | None) -> None:
-    """Deploy a PENDING VM as planned, or advance a CLONING one whose images are ready or failed."""
+    """Start deploying the PENDING VM ``oid`` at ``placement``, in a transaction of its own.
+
+    Skip it if ``placement`` is None or no longer available, or the VM is locked. Raise ``Failure``
+    if the deployment is refused. A CLONING VM instead leaves that state if its images are ready or
+    failed.
+    """
     carry_out_all(call, {oid: placement})
 
 
 def carry_out_all(call: Call, placements: Mapping[int, Placement | None]) -> None:
-    """Deploy a batch's PENDING VMs as planned, and advance its CLONING ones, in one transaction."""
+    """Start deploying PENDING VMs at their ``placements``, given by VM ID, in one transaction.
+
+    A VM is skipped if it is locked, or its placement is None or no longer available. If one
+    deployment is refused, raise ``Failure`` and store nothing. A CLONING VM instead leaves that
+    state if its images are ready or failed.
+    """
     with Draft(call) as draft:
         for oid, placement in placements.items():
             _carry_out(draft, oid, placement)
 
 
 def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
-    """Deploy a PENDING VM as planned, or advance a CLONING one whose images are ready or failed.
+    """Connect a PENDING VM's automatic NICs, and start deploying it at ``placement``.
 
-    The VM is skipped if it is locked, or its host or datastore is no longer available. Raise
-    ``Failure`` if capacity, affinity rules or the deployment's own checks refuse it.
+    Skip it if it is locked, or ``placement`` is None or no longer available. Raise ``Failure`` if
+    capacity, affinity rules or the deployment's own checks refuse it.
+
+    A CLONING VM instead leaves that state if its images are ready or failed.
     """
     call = draft.call
     vm = call.load(Vm, oid)

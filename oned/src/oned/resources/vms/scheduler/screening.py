@@ -71,16 +71,18 @@ class Screening:
         return ranks_vary or self._has_no_vm or self.networks is not None
 
     def accepts(self, requirement: str, oid: int) -> bool:
-        """Return True if a host or datastore meets the VM's requirement, or there is none.
+        """Return True if the host or datastore ``oid`` meets the VM's requirement, or the VM has
+        none.
 
-        ``requirement`` is the attribute's name: ``HOSTS`` or ``DATASTORES``.
+        ``requirement`` is "SCHED_REQUIREMENTS" for a host, and "SCHED_DS_REQUIREMENTS" for a
+        datastore. Exhaust ``slices`` first, which does the evaluation.
         """
         return requirement not in self._scores or oid in self._scores[requirement]
 
     def ordered(self, striped: Iterable[HostOffer]) -> Iterable[HostOffer]:
-        """Return the hosts best first.
+        """Return the hosts best first, by the rank expression or else the zone's default policy.
 
-        ``striped`` has them by fewest VMs, which also breaks ties.
+        ``striped`` must have them sorted by fewest VMs. That order breaks ties.
         """
         if self._ranks[HOSTS]:
             scores = self._scores.get(HOSTS, {})
@@ -115,10 +117,11 @@ class Screening:
 
 
 def _host_attributes(call: Call, offers: Offers, named: str) -> Iterator[tuple[int, Attributes]]:
-    """Yield each host's ID and attributes: its own, then its last report's, then its cluster's.
+    """Yield each host's ID, and the attributes that expressions can refer to.
 
-    Those that are costly to gather are left out unless they occur in ``named``, the expressions'
-    text.
+    A host's own attributes override those of its last monitoring sample, which override its
+    cluster's. The sample, PCI devices and NUMA nodes are costly to gather, and are included only if
+    ``named``, the text of the expressions, mentions them.
     """
     inherited: dict[int, _Attributes] = {}
     with_sample = _OF_SAMPLE.search(named)

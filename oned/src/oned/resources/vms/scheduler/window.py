@@ -28,8 +28,9 @@ class Window:
         return oid in self._held
 
     def holds(self, oid: int, now: float) -> bool:
-        """Hold a pending VM back and return True, unless it was released or the window is
-        disabled.
+        """Add the pending VM ``oid`` to the window, which opens if it was empty, and return True.
+
+        Return False and change nothing if the VM was already released, or SCHED_MAX_WND_TIME is 0.
         """
         if not self._seconds or oid in self._passed:
             return False
