@@ -14,6 +14,9 @@ A thread of its own writes the copy, so neither Raft nor a sync ever waits for M
 is *in step*, answers wait for it (``oned.node.mirror_wait``). Once MySQL fails or takes longer than
 ``WAIT_SECONDS``, nothing waits until the copy has caught up. A *round* is one pass of that thread:
 it copies the applied entries, and runs the checks that are due.
+
+The *schema* is the MySQL database that holds the copy. Its *position* (``Replica``) says which
+server owns it, and up to which log index it is current.
 """
 
 from __future__ import annotations
@@ -113,13 +116,16 @@ class Mirror:
     # --- before the start ------------------------------------------------------------
 
     def inspect(self, path: Path) -> Replica | None:
-        """Check that the server with the database at ``path`` can use the schema. Changes nothing.
+        """Check that the server with the SQLite database at ``path`` can use the schema.
+
+        Changes nothing.
 
         Returns:
-            The schema's position, if the server is to load its content.
+            The schema's position, if the server is empty and must load the zone from MySQL.
+            Otherwise None.
 
         Raises:
-            StorageError: it cannot use it now.
+            StorageError: MySQL fails, or the schema is in use or must not be overwritten.
         """
         replica, is_locked = self._schema.inspect()
         local = MirrorSource(path).describe(replica)
@@ -129,14 +135,16 @@ class Mirror:
         return replica if task is Task.TAKE else None
 
     def check_start(self, path: Path) -> Replica | None:
-        """Return the schema's position if a starting server is to load its content, or else None.
+        """Return the schema's position if a starting server must load the zone from MySQL, or else
+        None.
 
-        Only a server that never had a zone, and may load one, inspects the schema.
+        MySQL is contacted only if the SQLite database at ``path`` never had a zone, and the
+        settings allow loading one.
 
         Raises:
-            StorageError: the schema has content that must not be overwritten, or it cannot be
-                inspected and this server would create a zone. It must first verify that the schema
-                holds none.
+            StorageError: the schema has content that must not be overwritten. Any other failure is
+                raised only if this server would create a new zone, because the schema might already
+                hold one.
         """
         if self._server.only_writes or not MirrorSource(path).describe(None).fresh:
             return None
@@ -313,9 +321,13 @@ class Mirror:
             return True
 
     def _attempt(self, source: MirrorSource) -> tuple[Message | None, float]:
-        """Run a round. Return its failure, if any, and the seconds lost in a copy of all tables.
+        """Run a round.
 
-        A first failure is retried at once on a new connection, because MySQL may have restarted.
+        Return its failure or None, and the seconds wasted on a failed copy of all tables.
+
+        A failure closes the connection. Because MySQL may just have restarted, the round is retried
+        once, unless the copy was already behind or a copy of all tables has failed. Diverged tables
+        are refilled in the next round.
         """
         failure = None
         wasted = 0.0
@@ -364,10 +376,11 @@ class Mirror:
             self._next_comparison = self._now() + (self._now() - started) / SHARE
 
     def _next_batch(self, source: MirrorSource, target: Index) -> list[Step] | None:
-        """Record how far MySQL has got, drop copied entries from the queue, and return a batch.
+        """Return the next batch of queued entries to copy, after dropping those that MySQL already
+        has.
 
-        The batch is empty if the queue is. Return None once ``target`` is reached, or after a reset
-        or a stop.
+        This also records MySQL's log index for waiting callers. Return [] if the queue is empty,
+        and None once MySQL has reached the index ``target``, or after a reset or a stop.
         """
         with self._changed:
             if self._must_attach or self._source is not source:

@@ -3,6 +3,9 @@
 Each transaction advances the applied index from the value that this server expects, so a COMMIT
 whose answer was lost is never repeated. A session holds the schema's lock, so when the schema is
 reopened, that COMMIT has either happened or never will.
+
+The schema is a copy of the server's SQLite tables, which ``source`` reads. ``index`` is the last
+Raft log entry that MySQL has.
 """
 
 from __future__ import annotations
@@ -119,7 +122,11 @@ class Copier:
         self.index = steps[-1].index
 
     def verify(self, source: MirrorSource) -> None:
-        """Check that the schema accepts writes, and was neither replaced nor emptied."""
+        """Check that the schema accepts writes, and was neither replaced nor emptied.
+
+        Raises ``SchemaMismatch`` or ``StorageError`` if not. While the schema has no entries yet,
+        only replaced tables are detected.
+        """
         self._check_layout()
         if self.index <= 0:
             return

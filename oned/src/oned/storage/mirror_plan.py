@@ -1,4 +1,8 @@
-"""Decides who owns a schema in MySQL, and what its owner has to do with it. No I/O."""
+"""Decides who owns a schema in MySQL, and what its owner has to do with it. No I/O.
+
+The schema holds a copy of one server's SQLite tables. ``replica`` is its row that names its owner
+and log index. ``local`` describes this server's SQLite database.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +61,10 @@ class Local:
 
 
 def decide(replica: Replica | None, server: Server, local: Local, schema: str) -> Task:
-    """Decide what to do with the schema named ``schema``. ``replica`` is None if it is empty.
+    """Return the task for the schema: nothing, catch up from the log, refill it, or load the zone
+    from it.
+
+    ``replica`` is None if the schema is empty. ``schema`` is its name, for messages.
 
     Raises:
         ForeignSchema: it is another server's, or the administrator must choose which content to
@@ -102,7 +109,11 @@ def decide(replica: Replica | None, server: Server, local: Local, schema: str) -
 
 
 def is_own(replica: Replica, server: Server, local: Local) -> bool:
-    """Whether this server wrote the schema, under any name and with any of its databases."""
+    """Return True if the schema belongs to this server.
+
+    It does if it was written from this server's current or a former SQLite database. It also does
+    if it has this server's name, unless it is known to be of another zone.
+    """
     state = local.state
     if replica.disk == state.disk or replica.disk in local.former_disks:
         return True

@@ -2,6 +2,9 @@
 
 ``oned.storage.mysql`` implements it. A schema's *position* (``Replica``) says which server owns it,
 and up to which log index it is current.
+
+A *step* is the SQL of one applied Raft log entry. ``disk`` is the random ID of the owner's SQLite
+database.
 """
 
 from __future__ import annotations
@@ -108,21 +111,27 @@ class Schema(Protocol):
         ...
 
     def apply(self, disk: str, expected: Index, steps: Sequence[Step]) -> None:
-        """Apply the steps in one transaction, which advances the index from ``expected``.
+        """Run the steps in one transaction, which also advances the schema's log index.
 
         Without steps, this only checks that such a transaction is possible.
 
         Raises:
-            SchemaMismatch: nothing was changed.
+            SchemaMismatch: the position does not match ``disk`` and the index ``expected``, or
+                MySQL rejects a statement. Nothing was changed.
         """
         ...
 
     def fill(self, replica: Replica, content: Iterable[tuple[str, Iterable[Row]]]) -> None:
-        """Replace all rows, in one transaction."""
+        """Replace the rows of each table in ``content``, and set the position to ``replica``,
+        atomically.
+        """
         ...
 
     def read(self, *, as_bytes: bool) -> Reading:
-        """Open a consistent snapshot of the tables."""
+        """Open a consistent snapshot of the tables.
+
+        With ``as_bytes``, its texts are returned as bytes.
+        """
         ...
 
     def label(self, server: str, disk: str, zone_uuid: str, *, is_complete: bool) -> None:

@@ -1,6 +1,9 @@
 """Reads a server's SQLite database for its copy in MySQL.
 
 No transaction stays open while MySQL is awaited: it would keep the write-ahead log from restarting.
+
+A *step* is the SQL of one applied Raft log entry. A *disk ID* is the random ID of an SQLite
+database.
 """
 
 from __future__ import annotations
@@ -58,7 +61,10 @@ class MirrorSource:
         self._is_closed = False
 
     def close(self) -> None:
-        """End a read in another thread, and refuse further ones."""
+        """Refuse further reads, and wait for one in another thread to end.
+
+        A copy of all tables is aborted.
+        """
         self._is_closed = True
         with self._reading:
             pass
@@ -190,9 +196,11 @@ def _disk(connection: Connection) -> str:
 
 
 def _log_has(connection: Connection, replica: Replica) -> bool:
-    """Whether the log has the schema's last entry.
+    """Return True if the Raft log still stores the last entry that MySQL has, according to
+    ``replica``.
 
-    The log's base does not count: a rebuild changes the tables there without a new index.
+    The index just before the first stored entry does not count: a rebuild of the zone changes the
+    tables there without a new index.
     """
     sql = "SELECT 1 FROM logdb WHERE log_index=? AND term=?"
     return connection.execute(sql, (replica.index, replica.term)).fetchone() is not None

@@ -368,8 +368,13 @@ class MySQL:
     def _take_lock(self, server: str, disk: str, replica: Replica | None) -> None:
         """Lock the schema against other servers for as long as this session lasts.
 
-        A stale session of this server is killed first. Once its lock is free, its last transaction
-        has committed or rolled back.
+        A stale session that holds the lock is killed first: one of this server or, in a shared
+        MySQL, any that has long been idle. Once its lock is free, its last transaction has
+        committed or rolled back.
+
+        Raises:
+            InUse: another server holds the lock.
+            DatabaseFailed: the lock did not become free in time.
         """
         lock = self._lock_name()
         ((is_taken, holder, marked),) = self._rows(
@@ -552,7 +557,10 @@ class _Rows(SSCursor):
 
 
 def _groups(texts: Iterable[str], between: str = ";\n") -> Iterator[str]:
-    """Join texts into batches of up to ``GROUP_CHARACTERS``."""
+    """Join ``texts`` with ``between`` into batches of about ``GROUP_CHARACTERS``.
+
+    No text is split.
+    """
     group: list[str] = []
     size = 0
     for text in texts:
