@@ -366,7 +366,11 @@ def _build_cloud_scrapes(api: ApiServer, node: Node, feed: Feed, config: Config)
         return node.leads() and _is_confirmed(node) and shared.phase is Phase.ACTIVE
 
     def installed() -> None:
-        """Call the previous ``installed`` observer, and prepare the collector in the background."""
+        """Have the metrics collector parse and cache all VMs, in the background.
+
+        Called at startup, and after the database was replaced. It first calls the callback that was
+        registered for those events before.
+        """
         notify_others()
         node.spawn(collector.prepare())
 

@@ -105,7 +105,10 @@ def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uu
 
 
 def _write_key(path: Path) -> None:
-    """Create the key for encrypted attributes, unless it was provided with the credentials."""
+    """Write a new random key for encrypted attributes to ``path``, unless that file exists.
+
+    A failure is only logged.
+    """
     try:
         _write_secret(path, f"{secrets.token_hex(32)}\n")
     except OSError as error:
@@ -125,10 +128,14 @@ def settle_identity(
     """Create a zone in an empty database, or verify that an existing one is this server's.
 
     If this server may not create a zone, the database stays empty until a leader sends a snapshot.
-    An existing database gets this server's zone UUID and ID, and may be marked as a copy if it has
-    moved. One that does not fit the settings raises an ``OnedError``.
+    An existing database gets this server's zone UUID and ID. If a zone's only database last ran
+    elsewhere, it is marked as a copy, which must look for its original before it acts on hosts.
 
     ``zone_uuid`` is the zone in this server's certificate; None for a solo server.
+
+    Raises:
+        OnedError: the database does not fit the settings, or is empty in place of a lost one that
+            no other server has.
     """
     state = store.state
     if not state.initialised and store.replaces:

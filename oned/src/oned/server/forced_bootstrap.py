@@ -162,10 +162,13 @@ def prepare(
     environment: Environment,
     restored: Callable[[Outcome], None] = lambda _outcome: None,
 ) -> Task:
-    """Carry out this stopped server's part in a rebuild, record it as done, and return which.
+    """Carry out this stopped server's part in a rebuild, and record the rebuild as done.
 
-    Do nothing if there is no request, or it was carried out before. On the server that becomes the
-    only member, ``restored`` is called with the outcome.
+    The server that ``request`` names becomes the zone's only member, from its own database or a
+    backup, and calls ``restored`` with the outcome. Any other server renames its database.
+
+    Returns:
+        The task that was carried out; ``NOTHING`` if there is no request, or it was done before.
 
     Raises:
         OnedError: the rebuild failed. Nothing was changed, or it can be repeated.
@@ -189,7 +192,9 @@ def prepare(
 
 
 def held(database: Path) -> Held | None:
-    """Summarise ``database``. Return None if it is missing or has no zone.
+    """Return a database's zone UUID, server ID, and the term and index of its last log entry.
+
+    Returns None if the database is missing or has no zone.
 
     Raises:
         StorageError: it cannot be read.
@@ -219,7 +224,8 @@ def rebuild(
     """Turn the content of ``store`` into a zone whose only member is this server.
 
     The whole log is applied first, including entries not known to be committed, because the longest
-    log of any majority has every acknowledged entry. The zone is a copy until it is activated: see
+    log of any majority has every acknowledged entry. The zone is marked as a copy: it does not act
+    on hosts until it is activated, because its original may still run. See
     ``oned.resources.zone.restores.copies``.
 
     Args:
@@ -303,7 +309,8 @@ def _begin_with_own(
 ) -> Outcome:
     """Rebuild the zone in place from this server's database, and return the outcome to report.
 
-    Raise ``StorageError`` if the database has no zone.
+    oneadmin's password is set to the one in the credentials file. Raises ``StorageError`` if the
+    database has no zone.
     """
     if held(database) is None:
         raise StorageError(
@@ -332,7 +339,8 @@ def _begin_with_backup(
 ) -> Outcome:
     """Rebuild the zone from the request's backup or archive, and return the outcome to report.
 
-    An existing database is renamed and kept.
+    An existing database is renamed and kept. oneadmin's password is set to the one in the
+    credentials file.
     """
     assert request.source is not None
     oneadmin = read_credentials(environment.auth_file)

@@ -187,10 +187,10 @@ def warnings(config: Config, environment: Environment) -> list[str]:
 
 
 def members(environment: Environment) -> Configuration:
-    """Return the members in this machine's database, at their addresses after any pending move.
+    """Return the members in this machine's database, with any new addresses from ``oned move``.
 
     Raises:
-        OnedError: the database or the file of moves cannot be read.
+        OnedError: the database or the file of new addresses cannot be read.
     """
     owner = read(environment.var / "one.db")
     registered = Configuration() if owner is None else owner.configuration
@@ -198,10 +198,10 @@ def members(environment: Environment) -> Configuration:
 
 
 def refuse_to_lose(path: Path, *, solo: bool) -> None:
-    """Refuse an empty database that replaces another one, unless other servers can refill it.
+    """Raise ``StorageError`` unless other voters can refill the lost database at ``path``.
 
-    Raises:
-        StorageError: no other server has the data, and a new zone here would replace it.
+    Call this for an empty database that has replaced another one. A new zone there would hide the
+    loss.
     """
     if solo or not Store.others_vote(path):
         raise StorageError(

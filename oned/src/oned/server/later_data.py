@@ -55,16 +55,23 @@ class Search:
     def read_configured_archive(
         self, config: Config, scratch: Path, keyring: Keyring | None = None
     ) -> None:
-        """Add the archive that oned.conf names, if any, to ``future``: see ``read_archive``."""
+        """Add the later data in the archive that oned.conf names, if any, to ``future``.
+
+        The archive is replayed in the directory ``scratch``. If it cannot be read, a warning is
+        recorded.
+        """
         if config.archive is not None:
             with self._optional("the archive in oned.conf"):
                 archive = Archive(config.archive.location, keyring or Keyring.of(config.path))
                 self.read_archive(archive, archive.histories(), scratch)
 
     def read_archive(self, archive: Archive, histories: list[History], scratch: Path) -> None:
-        """Add the final state of this zone's histories to ``future``, if it lacks that state.
+        """Replay the zone's archived ``histories`` to their ends, and add each result to
+        ``future``.
 
-        At most the last ``HISTORIES_READ`` are replayed, in the directory ``scratch``.
+        Histories that precede the restored one, or whose end ``future`` already has, are skipped.
+        At most the last ``HISTORIES_READ`` are replayed, in the directory ``scratch``. One that
+        cannot be read adds a warning.
         """
         ancestors = zone_history.read(self._restored).split(".")[:-1]
         later = [

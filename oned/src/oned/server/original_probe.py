@@ -37,10 +37,10 @@ _BYTES_MAX = 64 * 1024
 async def answer(
     node: Node, _request: web.BaseRequest, *, archive: ArchiveSettings | None = None
 ) -> web.Response:
-    """Answer ``/history`` with this server's history, its log position, and if it has a leader.
+    """Answer ``/history`` with this server's history, log position, and whether it has a leader.
 
-    A removed server, an inactive copy, or a server with a foreign database gives an empty history
-    and no position.
+    The history is empty, and the position omitted, if the server was removed, has another zone's
+    database, or is itself in a restored zone that is not active.
     """
     is_usable = node.database != "foreign" and not node.is_removed
     history = node.lineage.history

@@ -2,7 +2,9 @@
 
 An archive consists of *base* snapshots and the log entries after them. The hosts may have VMs that
 are newer than the restored data. So a restore collects what later copies of the zone know, the
-*future*, and takes *precautions* against colliding with it: see ``oned.resources.zone.restores``.
+*future*, and takes *precautions* against colliding with it, such as skipping IDs and holding back
+pending actions: see ``oned.resources.zone.restores``. A *standby* is an inactive zone that keeps
+replaying the archive of another, its *primary*.
 """
 
 from __future__ import annotations
@@ -96,7 +98,9 @@ class Source:
 def from_archive(
     location: str, target: Target, scratch: Path, keyring: Keyring = NO_KEYS
 ) -> Source:
-    """Fetch the last readable base before ``target`` into ``scratch``; return it with its route.
+    """Download the last readable base before ``target`` into ``scratch``, and return a ``Source``.
+
+    The source also says which of the archive's log entries lead from that base to the target.
 
     Raises:
         StorageError: the archive cannot be read, or does not have the target.
@@ -206,10 +210,10 @@ def _waits_for_rollback(objection: str, rollback: Rollback, outcome: Outcome) ->
 
 
 def _later_membership(former: Path, future: Future) -> Membership:
-    """Return the zone's last known membership in a federation, or ``ALONE``.
+    """Return the zone's last known membership in a federation, or ``ALONE`` if there is none.
 
-    It comes from ``future``, or else from the database ``former``, even if that is of another
-    history.
+    It comes from ``future``, or else from the server's previous database, ``former``, even if that
+    is unrelated to the restored data.
     """
     if future.federation:
         return future.federation.own
@@ -222,7 +226,8 @@ def _later_membership(former: Path, future: Future) -> Membership:
 def _standby_change(source: Source, restored: Store, outcome: Outcome) -> Change:
     """Return the change that makes a restored zone a standby, at its position in the archive.
 
-    Raise ``StorageError`` if the primary's zone level is too low, or it is an inactive import.
+    Raises ``StorageError`` if the primary's storage format (its level) is too old, or if the
+    primary was imported from OpenNebula and is not activated yet.
     """
     assert source.route is not None, "only an archive can be followed"
     if levels.of(restored) < Level.SAFEGUARDS:

@@ -36,9 +36,10 @@ _log = structlog.get_logger()
 
 
 def provide(var: Path, reader: Reader) -> None:
-    """Create missing files in the state directory ``var``, and replace credentials of another zone.
+    """Create the services' missing files in the state directory ``var``.
 
-    Write errors are only logged, because the server itself does not need the files.
+    Auth files with a wrong password for serveradmin are replaced. Write errors are only logged,
+    because the server itself does not need the files.
     """
     try:
         for path, text in _wanted(var, reader):

@@ -46,7 +46,10 @@ async def find(database: Path) -> list[Server]:
         history = zone_history.read(Frozen(connection))
 
     async def ask(member: Member) -> Server:
-        """Query one member, and return its state. This server counts as left even if it is down."""
+        """Ask one member whether it has the zone's data and a leader, and return the result.
+
+        This machine's own server counts as having the data even if it is not running.
+        """
         answer = await original_probe.ask(member.endpoint)
         server = Server(member)
         theirs = (answer and answer["history"]) or ""

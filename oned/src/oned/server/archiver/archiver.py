@@ -53,6 +53,11 @@ class Archiver:
     def __init__(
         self, node: Node, settings: ArchiveSettings | None, keyring: Keyring = NO_KEYS
     ) -> None:
+        """Prepare to archive the log of ``node``, unless ``settings`` is None.
+
+        The node is set up to timestamp its log entries, and to keep those that are not archived
+        yet.
+        """
         self._node = node
         self._keyring = keyring
         self.is_held: Callable[[], bool] = bool
@@ -85,9 +90,10 @@ class Archiver:
             self._tasks.keep("archive", self._run)
 
     def note_leadership(self) -> None:
-        """Record the time if this server is the confirmed leader, so ``close`` archives up to it.
+        """Remember the current time if this server is the confirmed leader, and may archive.
 
-        Call this before the leadership transfer at shutdown.
+        ``close`` then records that the archive is complete up to that time. Call this before the
+        leadership transfer at shutdown.
         """
         now = self._now_us()
         self._last_confirmed_us = now if self._leads(is_confirmed=True) else None
@@ -134,13 +140,19 @@ class Archiver:
         return int(self._node.sources.wall() * timestamps.SECOND)
 
     def _is_allowed(self) -> bool:
-        """Return True if the database works, the zone may archive, and ``is_held`` is false."""
+        """Return True if the database works, and this zone may write to the archive.
+
+        An inactive copy of a zone may not, nor may a zone that could still turn out to be a copy.
+        """
         with suppress(StorageError):  # the store has reported it
             return self._node.database == "ok" and self._may_archive.value and not self.is_held()
         return False
 
     def _leads(self, *, is_confirmed: bool = False) -> bool:
-        """Return True if this server is the leader, and archiving is allowed."""
+        """Return True if this server is the leader, and archiving is allowed.
+
+        With ``is_confirmed``, a majority must also have confirmed the leadership recently.
+        """
         return self._node.leads(is_confirmed=is_confirmed) and self._is_allowed()
 
     def _role(self) -> tuple[int, int]:
@@ -155,8 +167,8 @@ class Archiver:
     def _unarchived(self) -> int:
         """Return how many entries a purge must keep for the archive, up to the configured backlog.
 
-        A follower that has assisted first takes the archived index from the leader's last stamp in
-        the log.
+        Returns 0 if the zone may not archive. On a follower that has finished assisting, this also
+        updates the last archived index from the value that the leader records in its log entries.
         """
         with suppress(StorageError):  # the store has reported it
             if not self._may_archive.value:  # a standby's archive will begin with a base

@@ -147,6 +147,9 @@ def make(
 ) -> None:
     """Create the credentials, certificate and database that ``steps``, from ``decide``, list.
 
+    A missing CA is created in ``authority``. The step ``NAME`` renames the existing certificates,
+    and issues one for the server's name in the database.
+
     Raises:
         OnedError: a step failed. The next call resumes the setup.
     """

@@ -127,9 +127,10 @@ def _own_name(database: Path) -> str:
 
 
 def _retire_other_authority(config: Config, zone_uuid: str) -> list[Path]:
-    """Move aside the CA of a zone that this machine had, and the API's files that came from it.
+    """Rename this machine's CA directory if it belongs to a zone other than ``zone_uuid``.
 
-    A restored backup may have replaced that zone's database already. Returns the new paths.
+    The API's certificate files that this CA issued are renamed too. Returns the new paths. The CA
+    is checked by itself, because a restored backup may have replaced that zone's database already.
     """
     directory = config.path.with_name("ca")
     if not (directory / pki.AUTHORITY_CERTIFICATE).exists():
@@ -175,10 +176,12 @@ def _forget_lost_database(database: Path) -> None:
 def _install(
     joined: messages.Joined, config: Config, environment: Environment, pending: Path
 ) -> list[Path]:
-    """Write all files that the CA sent, and return the paths of the backups of replaced ones.
+    """Write all files that the CA sent, and return the paths of the backups that this makes.
 
-    The file ``pending`` becomes the server's private key, and is deleted. oned.conf comes last,
-    because nothing refers to the other files before.
+    Replaced SSH files, hook scripts, oned.conf and the certificates of other server names are
+    backed up. Credentials, ``ca.crt`` and this server's own certificate and key are overwritten.
+    The file ``pending`` becomes that key, and is deleted. oned.conf comes last, because nothing
+    refers to the other files before.
     """
     peers = config.peer.directory
     kept = retire_certificates(peers, keep=joined.server)

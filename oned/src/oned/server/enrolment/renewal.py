@@ -123,7 +123,10 @@ class There:
         return load_certificates(self.directory / pki.AUTHORITY_CERTIFICATE)
 
     def _fetch_vouched(self) -> x509.Certificate:
-        """Fetch the CA with the fingerprint ``vouched``; raise ``JoinError`` if of another zone."""
+        """Fetch the CA certificate whose fingerprint the administrator gave with ``--trust``.
+
+        Raises ``JoinError`` if the other server does not have it, or it belongs to another zone.
+        """
         authority = calls.find_authority(self.address, self.vouched)
         if pki.zone_of(authority) != pki.identity(self._certificate).zone_uuid:
             raise JoinError(f"{self.address} has the CA of another zone than {self._certificate}")
@@ -185,7 +188,11 @@ def _has_key(path: Path) -> bool:
 
 
 def is_due(certificate: x509.Certificate, issuing: x509.Certificate, now: datetime) -> bool:
-    """Return True if a certificate is in its last third, not valid yet, or not from ``issuing``."""
+    """Return True if a certificate needs renewal.
+
+    It does in the last third of its validity, before its validity begins, or if it was not issued
+    by the CA ``issuing``.
+    """
     begun = certificate.not_valid_before_utc
     end = certificate.not_valid_after_utc
     is_old = end - now < (end - begun) * LIFE_LEFT
@@ -206,7 +213,7 @@ def find_source(
         environment: this server's identity.
         authority: the local directory that would have the CA's key.
         address: the CA's port; None to search for it.
-        vouched: see ``There``.
+        vouched: SHA-256 of a new CA that the administrator says to trust, or "".
 
     Raises:
         OnedError: no server has it. The message quotes each server's answer.
@@ -272,8 +279,9 @@ def replace_due(
 ) -> list[Path]:
     """Update the trusted CAs, renew the certificates that are due, and return their paths.
 
-    Unlike ``renew``, this does not first check that this machine's clock can be trusted. An API
-    certificate from a foreign CA is left alone.
+    The API's certificate is also issued if it is missing or lacks a current host name, but is left
+    alone if a foreign CA issued it. Unlike ``renew``, this does not first check that this machine's
+    clock can be trusted.
     """
     own = config.peer.directory / f"{environment.server_name}.crt"
     authority = own.with_name(pki.AUTHORITY_CERTIFICATE)
@@ -306,7 +314,10 @@ def replace_due(
 
 
 def unnamed_hosts(config: Config, environment: Environment) -> list[str]:
-    """Return the hosts of this server and its zone that the API's certificate does not name."""
+    """Return the DNS names and IPs of this server and its zone that the API's certificate lacks.
+
+    Returns [] if there is no such certificate, or this server is no member.
+    """
     if config.api_tls is None or not config.api_tls.certificate.exists():
         return []
     if (member := identity.members(environment).named(environment.server_name)) is None:
@@ -318,9 +329,10 @@ def unnamed_hosts(config: Config, environment: Environment) -> list[str]:
 
 
 def _add_hosts(source: Source, certificate: Path, key_path: Path) -> None:
-    """Have the CA add the current hosts to the API's certificate.
+    """Have the CA add this server's current DNS names and IPs to the API's certificate.
 
-    The key stays, which proves that the other names in the certificate are this server's too.
+    The file is replaced only if the new certificate has all the former names, and more. The key
+    stays, which proves that the other names in the certificate are this server's too.
     """
     request = pki.create_request(load_key(key_path))
     replaces = certificate.read_text(encoding="ascii")

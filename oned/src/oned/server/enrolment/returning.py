@@ -23,9 +23,11 @@ ASKING_SECONDS = 2.0
 
 
 def catch_up(config: Config, environment: Environment, authority: Path) -> list[Path]:
-    """Renew certificates that have expired or whose CA was replaced, and return their paths.
+    """Renew the due certificates if one is unusable or the CA has changed; return their paths.
 
-    Those that are merely due are left to the daily job: the clock may be wrong during a boot.
+    Otherwise, certificates that are merely due are left to the daily job: the clock may be wrong
+    during a boot. Nothing is done in a pod, on a solo server or non-member, or if the peer
+    certificate is missing or not valid yet.
 
     Raises:
         OnedError: one needs renewal, and the CA refuses or cannot be reached.

@@ -1,4 +1,8 @@
-"""The certificates, settings and credentials that the CA's server hands out."""
+"""The certificates, settings and credentials that the CA's server hands out.
+
+The *zone's time* is the wall-clock time on which the servers agree. A *host* here is a DNS name or
+IP address in a certificate.
+"""
 
 from __future__ import annotations
 
@@ -79,12 +83,14 @@ class Zone:
     def certify(
         self, name: str, question: CertificateRequest, presented: x509.Certificate | None = None
     ) -> Certified | None:
-        """Issue a certificate for a server. Return None if it is not a member.
+        """Sign the peer or API certificate that the server ``name`` requests; None for a
+        non-member.
 
-        ``presented`` is the certificate with which the server has authenticated itself.
+        The key of a peer certificate is recorded as that server's latest. ``presented`` is the
+        certificate with which the server has authenticated itself.
 
         Raises:
-            PeerError: the signing request is invalid, or the CA cannot be loaded.
+            PeerError: the signing request is invalid, or the CA cannot be loaded or may not issue.
             JoinError: this machine's clock is behind the zone's time.
         """
         # After a long stop, the zone's time lags until an administrator accepts the date, which

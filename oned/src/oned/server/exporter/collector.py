@@ -74,9 +74,10 @@ class Collector:
             await _run(self._each_vm())
 
     async def collect(self) -> Series:
-        """Return all series, or {} unless ``may_export`` is true before and after collecting.
+        """Return the series of all hosts, datastores and VMs.
 
-        The cache of VMs is refreshed either way.
+        Returns {} unless this server leads an active zone both before and after collecting. The
+        cache of VMs is refreshed either way.
         """
         if not self._may_export():
             await self.prepare()

@@ -175,10 +175,10 @@ class VmRows(Struct, frozen=True, gc=False):
         return cls(vm.oid, tuple(stored), devices)
 
     def with_sample(self, it: VmSample | None) -> tuple[Row, ...]:
-        """Return the stored rows, plus a ``DOMAINS`` row if the VM is ACTIVE and has a sample.
+        """Return the VM's rows, plus one of libvirt's metrics if it is ACTIVE and has a sample.
 
-        ``it`` is the VM's latest monitoring sample. That outlasts a poweroff, but the domain's
-        series must not.
+        The argument is the VM's latest monitoring sample. A sample outlasts a poweroff, but
+        libvirt's series must not.
         """
         if it is None or self.devices is None:
             return self.stored
@@ -191,12 +191,12 @@ class VmRows(Struct, frozen=True, gc=False):
 
 
 def _maximum(vm: Vm, name: str) -> int:
-    """Return the VM's MEMORY_MAX or VCPU_MAX, for that ``name``; 0 if unset or not an integer."""
+    """Return the VM's ``<name>_MAX``, for MEMORY or VCPU; 0 if it is unset or not an integer."""
     return sizing.maximum(vm, name) if vm.spec.get(f"{name}_MAX").isdecimal() else 0
 
 
 def _number(text: str) -> float:
-    """Parse a finite number, or return 0 if the text is none: an imported VM may have any text."""
+    """Parse a finite number, and return 0 for any other text, which an imported VM may have."""
     try:
         value = float(text)
     except ValueError:

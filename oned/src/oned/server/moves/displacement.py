@@ -80,7 +80,10 @@ def is_copied_pod(members: Configuration, environment: Environment) -> bool:
 
 
 async def answers(member: Member, directory: Path, own_name: str) -> bool:
-    """Whether a server with this member's certificate runs at its address. No frame is sent."""
+    """Return True if a server with ``member``'s certificate answers at its peer address.
+
+    This sends only an HTTPS HEAD request, with the certificate of ``own_name`` in ``directory``.
+    """
     zone_uuid = pki.identity(directory / f"{own_name}.crt").zone_uuid
     certificates = tls.Certificates("peer", (), lambda: tls.load_peer(directory, own_name))
     connector = PeerConnector(member.name, zone_uuid, certificates)

@@ -57,8 +57,10 @@ class Mover(Probe[None]):
         return self._cached[1]
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
-        """Yield findings if this server's variables contradict its address, or moves are
-        pending.
+        """Yield the problems with this server's address and with pending moves.
+
+        One finding says that ONED_SERVER_ENDPOINT or ONED_SERVER_PEER differs from the server's
+        address in the zone. Another lists the moves that are not in the Raft log yet.
         """
         if detail := plan.contradiction(self._node.configuration(), self._environment):
             yield SERVER_ENDPOINT.found(detail)
@@ -68,7 +70,10 @@ class Mover(Probe[None]):
             yield MOVE_PENDING.found(f"has a move that the zone lacks: {listed(pending)}")
 
     async def run(self) -> None:
-        """Reload the file of moves each second, commit them if leading, and delete it when done."""
+        """Reload the file of moves each second, until cancelled.
+
+        The leader commits the moves. Each server deletes its file once they are committed.
+        """
         finished: tuple[Move, ...] = ()
         while True:
             await asyncio.sleep(until_tick(INTERVAL_SECONDS))
@@ -80,9 +85,10 @@ class Mover(Probe[None]):
             finished = self._moves if self._moves and await self._advance() else ()
 
     def _reload(self, finished: tuple[Move, ...]) -> tuple[Move, ...]:
-        """Return the moves in the file. If they equal ``finished``, delete it and return ().
+        """Read the file of pending moves, and return them. This blocks.
 
-        This blocks.
+        If they equal ``finished``, the moves that the zone has committed, delete the file and
+        return ().
         """
         moves = plan.read(self._environment.var)
         if not moves or moves != finished:
@@ -92,7 +98,11 @@ class Mover(Probe[None]):
         return ()
 
     async def _advance(self) -> bool:
-        """Commit the moves if this server leads. Return whether the zone has committed them."""
+        """Return True if the zone has already committed the pending moves.
+
+        Otherwise return False, after trying to commit them if this server leads. Errors are only
+        logged.
+        """
         node = self._node
         try:
             await node.read_barrier()  # A server that is behind may yet get former addresses.

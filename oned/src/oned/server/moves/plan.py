@@ -47,7 +47,10 @@ def place(endpoint: str, peer_endpoint: str) -> str:
 
 
 def applied(configuration: Configuration, moves: Iterable[Move]) -> Configuration:
-    """Return the configuration with each move applied whose member is at a ``former`` address."""
+    """Return the configuration with its members at the new addresses in ``moves``.
+
+    A move is skipped unless its member is still at an address that the move replaces.
+    """
     for move in moves:
         member = configuration.named(move.name)
         if member is None or member.server_id != move.server_id:

@@ -67,10 +67,10 @@ class Address(Repeated[Facts]):
         self._passed: set[str] = set()
 
     async def check(self) -> Mapping[str, str]:
-        """Test the leader hook, and return ``{"hook": reason}`` if it would fail, or else {}.
+        """Dry-run the leader hook, and return ``{"hook": reason}`` if it would fail, or else {}.
 
-        Also set or clear this server's failure ID, and record which of the peers' IDs a success
-        answers.
+        This also sets or clears this server's failure ID. After a success, the peers' failure IDs
+        that arrived before the check are recorded as passed, for the next report to them.
         """
         asked = self._asked
         obstacle = await self._hooks.obstacle(afresh=not asked <= self._passed)
@@ -89,11 +89,14 @@ class Address(Repeated[Facts]):
         return Facts(ips, self.failing, self._failure_id, tuple(self._passed), self.leads())
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
-        """Yield an ``ADDRESS`` finding if the leader hook fails, or lacks what a peer's has.
+        """Yield an ``ADDRESS`` finding if this server's leader hook fails or is incomplete.
 
-        Yield nothing while hooks are suspended, or the peers' checks are awaited. A peer's new
-        failure ID triggers an early check. While the leader fails, this server's own earlier
-        failure does not expire.
+        It is incomplete if a peer has a hook or a floating IP that this server lacks. Nothing is
+        yielded while hooks are suspended, or while peers have yet to answer this server's failure
+        ID.
+
+        A peer's new failure ID triggers an early check. While the leader fails, this server's own
+        earlier failure does not expire.
         """
         self._asked = {peer.doubt for peer in peers.values() if peer.doubt}
         if not self._asked <= self._passed and not self.failing:
@@ -121,8 +124,9 @@ class Address(Repeated[Facts]):
 
 
 def _lack(own: Facts, peers: Mapping[str, Facts]) -> str:
-    """Return a phrase if this server lacks a leader hook or floating IP that a peer has; else
-    "".
+    """Return a message if a peer has a leader hook and this server none, or more floating IPs.
+
+    Returns "" otherwise, also if this server's hook has no floating IPs, or different ones.
     """
     hooks = {
         name: set(peer.addresses) for name, peer in peers.items() if peer.addresses is not None
