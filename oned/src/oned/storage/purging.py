@@ -31,20 +31,27 @@ class Purging(Writing):
         return self._outline.is_overfull
 
     def has_records_beyond(self, retention: int) -> bool:
-        """Whether ``purge`` would find anything to delete."""
+        """Return True if the log has more than ``retention`` applied records."""
         return self.state.applied - retention > self.state.base_index
 
     def purge_target(self, *, retention: int, limit: int) -> Index | None:
-        """Return the last record that ``purge`` would delete now, if any."""
+        """Return the index up to which one purge step would delete the log, or None if nothing is
+        due.
+
+        A step keeps the newest ``retention`` applied records. It deletes at most ``limit`` records,
+        and about ``PURGE_BYTES`` of large ones.
+        """
         target = Index(min(self.state.applied - retention, self.state.base_index + limit))
         target = min(target, self._outline.index_at(PURGE_BYTES) or target)
         return target if target > self.state.base_index else None
 
     def purge(self, *, retention: int, limit: int) -> Index | None:
-        """Delete the oldest applied records beyond ``retention``, up to ``limit`` or PURGE_BYTES.
+        """Delete the oldest applied records, keeping the newest ``retention`` of them.
+
+        One call deletes at most ``limit`` records, and about ``PURGE_BYTES`` of large ones.
 
         Returns:
-            The new base index, or None when there was nothing to delete.
+            The last deleted index, or None when there was nothing to delete.
         """
         target = self.purge_target(retention=retention, limit=limit)
         if target is None:

@@ -22,6 +22,10 @@ class _Connection(sqlite3.Connection):
     give_back: Callable[[_Connection], bool] | None = None
 
     def close(self) -> None:
+        """Return the connection to its pool for reuse.
+
+        Really close it only if the pool does not keep it.
+        """
         give_back = self.give_back
         self.give_back = None
         if give_back is None or not give_back(self):
@@ -53,13 +57,18 @@ class ReadBackPool:
             connection.close()
 
     def _take_idle(self) -> _Connection | None:
+        """Remove and return the pool's idle connection, or return None if it has none."""
         with self._lock:
             connection = self._idle
             self._idle = None
         return connection
 
     def _keep(self, connection: _Connection) -> bool:
-        """End a connection's transaction and empty its cache. Return True if it is kept."""
+        """Roll back ``connection``, empty its cache, and keep it as the pool's idle connection.
+
+        Return False, so that the caller closes it, if the pool already has one or is closed, or on
+        an error.
+        """
         with suppress(sqlite3.Error):
             connection.rollback()
             connection.execute("PRAGMA shrink_memory")

@@ -100,7 +100,10 @@ class Reading:
         return records.entry(rows[0]) if rows else None
 
     def entries(self, first: Index, last: Index, max_bytes: int) -> Sequence[Entry]:
-        """Return stored entries up to ``max_bytes``, but at least one.
+        """Return the log entries from ``first`` to ``last``, inclusive, as far as they fit in
+        ``max_bytes``.
+
+        The first one is returned even if it is larger.
 
         Raises:
             DatabaseDamaged: one is missing or corrupt.

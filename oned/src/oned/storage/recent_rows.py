@@ -41,7 +41,10 @@ class _CachedTable:
         self.rows: dict[Value, tuple[Row, ...]] = {}
 
     def keep(self, key: Value, rows: tuple[Row, ...]) -> None:
-        """Cache the rows with a key, unless they are many or large. A full cache evicts one key."""
+        """Cache ``rows`` under ``key``, unless they are too many or too large.
+
+        A full cache first evicts its oldest key.
+        """
         if len(rows) > _ROWS_PER_KEY_MAX:
             return
         texts = [value for row in rows or [(key,)] for value in row if type(value) is str]

@@ -69,9 +69,10 @@ def entry(stored: tuple[Any, ...]) -> Entry:
 
 
 def check(rows: Iterable[tuple[Any, ...]], base: Index) -> tuple[Index, LogOutline]:
-    """Verify all records of a log that starts after ``base``. Return its last index and outline.
+    """Verify all records of a log that starts after the index ``base``.
 
-    Half a million records take about a second.
+    Returns the last index, and a ``LogOutline`` of the large records and membership changes. Half a
+    million records take about a second.
 
     Raises:
         DatabaseDamaged: one is missing or corrupt.

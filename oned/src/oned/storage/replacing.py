@@ -64,12 +64,14 @@ class Replacing(Writing):
     def force_bootstrap(
         self, change: Change, *, zone_uuid: str, server_id: ServerId, configuration: Configuration
     ) -> None:
-        """Start a zone from the current content, with only the servers in ``configuration``.
+        """Start a zone from the current tables, with only the servers in ``configuration``.
 
-        The log is discarded, because it has the old membership. All of it must be applied first.
+        This runs the statements of ``change`` and stores the given identity. The database's disk ID
+        is taken from ``configuration`` if that lists this server. The log is discarded, because it
+        has the old membership, so all of it must be applied first.
+
         The term is raised to that of the last entry, which a backup brings along: logs are compared
-        by their last terms, so new entries with a lower term would make the log look older. The
-        disk ID is taken from ``configuration``.
+        by their last terms, so new entries with a lower term would make the log look older.
         """
         last, term = self.last()
         assert last == self.state.applied, f"entry {last} is not applied, {self.state.applied}"
@@ -159,16 +161,22 @@ class Replacing(Writing):
         return header
 
     def _with_base_level(self, after: ServerState) -> ServerState:
-        """Return ``after`` with the tables' zone level, in ``level`` and its base configuration.
+        """Return a copy of the state ``after`` with the zone level (format version) that the tables
+        record.
 
-        This is for a state that begins a new log.
+        The level is set both in ``level`` and in ``base_configuration``, the Raft configuration
+        with which a new log begins.
         """
         after = self._with_level(after)
         configuration = replace(after.base_configuration, level=after.level)
         return after._replace(base_configuration=configuration)
 
     def _content_replaced(self, after: ServerState) -> None:
-        """Update the in-memory state and the mirror after the content was replaced."""
+        """Make ``after`` the current state once the tables were replaced.
+
+        This invalidates all caches of the tables, and makes the MySQL mirror, if any,
+        resynchronize.
+        """
         self.state = after
         self._has_other_voters = self._others_vote()
         self._recent = RecentRows()

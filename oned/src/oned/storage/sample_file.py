@@ -99,10 +99,10 @@ class SampleFile:
         self._is_replaced = False
 
     def open(self, history: str) -> float:
-        """Set the zone's history ID, and return the ``complete_until`` last saved for it, or 0.
+        """Return the time up to which the file lacks no samples, or 0 if there is no usable file.
 
-        That is the time up to which no samples are missing. A file of another history is deleted: a
-        restored zone has a new history, and gives the same IDs to other VMs.
+        ``history`` identifies the zone's data, and is stored with later saves. A file of another
+        history is deleted: a restored zone has a new history, and gives the same IDs to other VMs.
         """
         self._history = history
         if self._path.exists():
@@ -117,7 +117,7 @@ class SampleFile:
         """Add samples, and drop the oldest periods until the file fits its limit.
 
         Periods outside the times in ``keep`` are dropped, too: they have expired, or a clock was
-        wrong.
+        wrong. ``complete_until`` is stored as the time up to which no samples are missing.
         """
         # In the order of the key, each page is written once, however small SQLite's cache is.
         rows = sorted([(*position(sample), msgspec.msgpack.encode(sample)) for sample in samples])

@@ -1,4 +1,7 @@
-"""A server's persistent state: identity, vote and log position, one row each in ``raft_state``."""
+"""A server's persistent state: identity, vote and log position, one row each in ``raft_state``.
+
+The *level* is the version of the zone's stored formats. The first level has no row.
+"""
 
 from __future__ import annotations
 
@@ -26,14 +29,16 @@ _LEVELLED = msgspec.json.Decoder(Configuration)
 
 
 def encode_configuration(configuration: Configuration) -> str:
-    """Return the JSON for ``logdb.members``. At the first level, it is only the list of members."""
+    """Encode a Raft configuration as JSON. At the first level, this is only the list of members."""
     if configuration.level == FIRST:
         return msgspec.json.encode(configuration.members).decode()
     return msgspec.json.encode(configuration).decode()
 
 
 def decode_configuration(text: str) -> Configuration:
-    """Invert ``encode_configuration``. An empty text means no members."""
+    """Parse a Raft configuration from JSON: an object, or a list of members. "" means no
+    members.
+    """
     if text.startswith("{"):
         return _LEVELLED.decode(text)
     return Configuration(_MEMBERS.decode(text)) if text else Configuration()
