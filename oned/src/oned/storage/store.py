@@ -64,7 +64,11 @@ class Store(Purging, Replacing):
         sources: Sources = SYSTEM,
         engine: Callable[[Path], Engine] = SQLiteEngine,
     ) -> None:
-        """Open or create the database at ``path``, and start the MySQL mirror, if there is one."""
+        """Open or create the database at ``path``, and start the MySQL mirror, if there is one.
+
+        A database that never had a zone may first load its tables from MySQL. Raises
+        ``StorageError`` if the database is in use, unreadable or corrupt.
+        """
         self._sources = sources
         self._new_engine = engine
         self._writer_lock = threading.Lock()
@@ -111,9 +115,11 @@ class Store(Purging, Replacing):
         self._note_file.sync()
 
     def _load_dump(self, mirror: Mirror) -> None:
-        """Load the tables from MySQL, if ``Mirror.check_start`` says that this server should.
+        """Copy the zone's tables from MySQL into this database, if it never had a zone and MySQL
+        has one.
 
-        That applies only to a server that never had a zone, as after a dump was restored.
+        ``Mirror.check_start`` decides whether to do so. The usual case is a dump that was restored
+        into MySQL.
         """
         replica = mirror.check_start(self.path)
         if replica is None:
@@ -129,10 +135,12 @@ class Store(Purging, Replacing):
         _log.info("a dump in MySQL is taken for this server's content", up_to=replica.index)
 
     def _verify_log(self, previous: Note | None) -> None:
-        """Verify the log's checksums, and load its outline and unapplied entries into memory.
+        """Verify the log's checksums, and load a summary of it and its unapplied entries into
+        memory.
 
-        ``previous`` records the last sync at this path. It reveals lost writes, and determines
-        ``replaces`` and ``was_here``.
+        ``previous`` is the record of the last sync at this path, which reveals lost writes. If
+        there is one, ``self.was_here`` is set if it came from this database, and ``self.replaces``
+        if from another.
 
         Raises:
             DatabaseDamaged: an entry is corrupt or missing, or synced writes are lost.
@@ -196,8 +204,10 @@ class Store(Purging, Replacing):
     ) -> Path:
         """Rename a closed database that will not be used again, and return its new path.
 
-        ``foreign`` means that its data was not the zone's. The durability note then records that
-        other servers have the zone, so that a restart does not bootstrap a new one.
+        Damaged databases that were renamed earlier are deleted, except for the newest few.
+        ``foreign`` means that the data was not the zone's. Such a database is never deleted, and a
+        file beside ``path`` records that other servers have the zone, so that a restart does not
+        bootstrap a new one.
         """
         if foreign:
             # If the server restarts before it gets a snapshot, it must not bootstrap a new zone.

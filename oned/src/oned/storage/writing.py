@@ -155,7 +155,11 @@ class Writing(Reading):
         return applied
 
     def _track_log(self, write: Write) -> None:
-        """Update what is kept in memory about the log, after a committed write."""
+        """After ``write`` is committed, update the in-memory summary of the log.
+
+        This also updates the bytes written since the last checkpoint, and whether the zone has
+        other voters.
+        """
         if write.truncate_from is not None:
             self._outline.truncate(write.truncate_from)
         may_change_voters = write.truncate_from is not None
@@ -201,7 +205,11 @@ class Writing(Reading):
             self._note_file.write(Note(state.disk, state.writes, self._has_other_voters))
 
     def _with_level(self, after: ServerState) -> ServerState:
-        """Return the state with the tables' zone level, which the transaction may have changed."""
+        """Return a copy of the state ``after`` with the zone level (format version) now in the
+        tables.
+
+        The current transaction may have changed that level.
+        """
         return after._replace(level=levels.level(self._writer))
 
     def _save(self, after: ServerState) -> ServerState:
@@ -240,7 +248,9 @@ class Writing(Reading):
         return is_complete
 
     def rewind(self) -> None:
-        """Finish a checkpoint while nothing else writes, and restart the write-ahead log.
+        """Finish a checkpoint, and restart the write-ahead log unless a reader prevents that.
+
+        Nothing else may write meanwhile.
 
         Raises:
             DatabaseFailed: the database cannot be written.

@@ -6,6 +6,9 @@ everywhere. After a failover, it adds entries that the new leader has already pu
 A *segment* is a file of consecutive entries; an empty one records that nothing changed until its
 time. A *run* is a sequence of files without a gap, and a *history* has the runs since the zone's
 last restore or rebuild. A *round* is one call of ``Appender.append``.
+
+A history gets a new *branch*, with a folder of its own, if the database has gone back in time
+without a restore. *Upkeep* uploads snapshots and deletes expired files.
 """
 
 from __future__ import annotations
@@ -186,7 +189,11 @@ class Appender:
         return segment
 
     def _drop_outdated(self, history: History) -> None:
-        """Delete the empty segments that a later one supersedes, or that lie in the future."""
+        """Delete the last run's empty segments that a later one supersedes, or that lie in the
+        future.
+
+        They are removed both from the archive and from ``history``.
+        """
         for run in history.runs[-1:]:
             latest = timestamps.latest(
                 (segment.time_us for segment in run.segments), timestamps.now()

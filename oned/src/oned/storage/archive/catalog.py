@@ -46,7 +46,11 @@ class Base(NamedTuple):
 
     @property
     def after(self) -> int:
-        """The snapshot's log index. With it, a base sorts like an empty segment at that index."""
+        """The snapshot's log index.
+
+        A segment has the same attribute, for the index before its first entry, so both can be
+        sorted together.
+        """
         return self.end.at
 
     @property

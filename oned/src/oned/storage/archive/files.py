@@ -76,7 +76,11 @@ class Archive:
         self._root.below(f"{name}/{file.path}").put(path, replace=True)
 
     def fetch(self, name: Name, file: File, directory: Path) -> Path:
-        """Copy a file into ``directory``, verify its checksum, and unseal it if it is sealed."""
+        """Copy ``file`` of the history ``name`` into ``directory``, and return the copy's path.
+
+        Its checksum is verified, and it is unsealed if it is sealed. Raises ``StorageError`` if
+        either fails.
+        """
         path = directory / Path(file.path).name
         self._root.below(f"{name}/{file.path}").fetch(path)
         if snapshot.checksum(path) != file.sha256:
@@ -95,7 +99,11 @@ class Archive:
         self._root.below(f"{name}/{file.path}").delete()
 
     def tidy(self, name: Name, *, has_ended: bool) -> None:
-        """Remove stale temporary files, and the folders of an ended history. Does nothing on S3."""
+        """Delete old temporary files in the folder of the history ``name``. Does nothing on S3.
+
+        With ``has_ended``, delete them whatever their age, and remove the history's folders if they
+        are empty.
+        """
         if not isinstance(self._root, locations.Directory):
             return
         top = self._root.path / str(name)
