@@ -122,8 +122,10 @@ class Restart:
     ) -> Route | None:
         """Choose the base to resynchronize from, or return None if there is no suitable one.
 
-        The newest base of the history ``name`` is preferred to one of a later history of the same
-        zone. See ``next`` for the arguments.
+        The newest base of the history ``name`` is chosen if it is beyond the standby's position
+        ``after``, or with ``takes_any``. Otherwise a later history of the same zone is used, if it
+        continues for more than ``silence_us`` microseconds after this one's end. Raises
+        ``StorageError`` if several later histories overlap.
         """
         own = self._archive.history(name)
         if own.windows:
@@ -146,7 +148,10 @@ class Restart:
         return targets.choose(later, Target()) if later else None
 
     def _fetch(self, route: Route, at_least: int) -> Point:
-        """Build the copy from the base and the log up to ``at_least``; return its last entry.
+        """Build the copy from the route's base, and return the index and term of its last entry.
+
+        If the base ends before the log index ``at_least``, archived entries are replayed up to
+        there.
 
         Raises:
             StorageError: a file is unusable, or the archive does not reach that entry.
@@ -218,11 +223,13 @@ class Restart:
 
 
 def _take_last(keys: _Keys, zone_id: int) -> _Keys:
-    """Remove the system attributes, zones and oneadmin from ``keys``, and return their keys.
+    """Split off the row changes that must be in the last batch: remove them from ``keys`` and
+    return them.
 
-    These rows are the standby's identity. They are written in the last entry, so that it is never
-    incomplete. Its zone and oneadmin are included even if they are equal, because writing them
-    records the primary's values.
+    ``keys`` maps each table to the primary keys to delete and to insert. The result has those of
+    the system attributes, the zones and the user oneadmin. These rows are the standby's identity,
+    which must never be half updated. The zone ``zone_id`` and oneadmin are included even if
+    unchanged, because writing them records the primary's values.
     """
     last = {table: keys.pop(table) for table in (attributes.TABLE, zones.KIND.table)}
     for key_set in last[zones.KIND.table]:

@@ -66,14 +66,20 @@ def expired(history: History, settings: ArchiveSettings, now_us: int) -> list[Fi
 
 
 def is_predecessor(other: Name, own: Name) -> bool:
-    """Return True if ``other`` is a different history with the same zone UUID and origin.
+    """Return True if ``other`` is another history of the same zone as ``own``.
 
-    Only such a history may expire: a copy of a zone must never delete the original's archive.
+    Both names must have the same zone UUID and the same *origin*, which identifies the zone's
+    creation. Only such a history may expire: a copy of a zone must never delete the original's
+    archive.
     """
     return other != own and (other.zone, other.origin) == (own.zone, own.origin)
 
 
 def has_expired(other: History, own: History, settings: ArchiveSettings, now_us: int) -> bool:
-    """Whether a predecessor ended before both the retention period and ``own``'s first window."""
+    """Return True if the zone's former history ``other`` may be deleted.
+
+    It must have ended before the retention period began, and before the first window of the current
+    history ``own``. While ``own`` has no window, the result is False.
+    """
     horizon = now_us - settings.retention_seconds * SECOND
     return bool(own.windows) and other.until_us < min(horizon, own.windows[0].since_us)

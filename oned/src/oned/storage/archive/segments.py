@@ -60,7 +60,9 @@ def write(path: Path, previous: Point, entries: Sequence[Timed]) -> None:
 
 
 def read(path: Path) -> tuple[Point, list[Timed]]:
-    """Return the entry before the first, and the entries.
+    """Read a segment file.
+
+    Return the index, term and CRC of the entry that precedes it, and its entries.
 
     Raises:
         NewerRelease: the file has a newer format.

@@ -100,9 +100,12 @@ class Tail:
         return Batch(entries, until_us, is_behind=True, error=reason, needs_base=True)
 
     def _list(self, name: Name, after: Point) -> History:
-        """List a history's files: if possible, only the segments from the one with ``after`` on.
+        """List the files of the history ``name`` that are needed to continue after the entry
+        ``after``.
 
-        A full listing is expensive, because a week's log has 60,000 files.
+        If the previous listing shows which segment has that entry, only it and later segments are
+        listed. Otherwise, or if those have a gap, all files are. That is expensive: a week's log
+        has 60,000 files.
         """
         known = _run_at(self._history, after)
         if known and (

@@ -55,7 +55,11 @@ class Manifest(msgspec.Struct):
 
 
 def seal(path: Path, target: Path, manifest: Manifest, key: SealingKey) -> None:
-    """Seal the plain backup ``path`` as ``target``; raises StorageError."""
+    """Encrypt and sign the plain backup ``path`` with its ``manifest``, and write the result to
+    ``target``.
+
+    Raises ``StorageError`` if the key is damaged or I/O fails.
+    """
     envelope.seal(path, target, key, purpose=_PURPOSE, details=manifest)
 
 

@@ -49,9 +49,10 @@ def is_sealed(path: Path) -> bool:
 def seal(
     path: Path, target: Path, key: SealingKey, *, purpose: str, details: object = None
 ) -> None:
-    """Write ``path`` to ``target``, which may be the same file, sealed and atomically.
+    """Sign and encrypt the file ``path``, and write the result atomically to ``target``.
 
-    ``unseal`` demands the same ``purpose``, and returns the ``details`` as JSON.
+    ``target`` may be ``path`` itself. ``purpose`` and ``details`` go into the label: ``unseal``
+    demands the same purpose, and returns the details as JSON.
 
     Raises:
         StorageError: the key is damaged, or I/O failed.
@@ -84,10 +85,12 @@ def seal(
 
 
 def unseal(path: Path, target: Path, key: RecoveryKey, *, purpose: str) -> bytes:
-    """Verify ``path``, write its content to ``target``, and return the label's details.
+    """Decrypt and verify ``path``, write its content to ``target``, and return the label's details
+    as JSON.
 
     Raises:
-        StorageError: the key or the author is wrong, or the file is damaged. Nothing was written.
+        StorageError: the key, the signature or ``purpose`` does not match, or the file is damaged.
+            Nothing was written.
     """
     try:
         with tempfile.TemporaryFile(dir=target.parent) as archive, replacing(target) as temporary:

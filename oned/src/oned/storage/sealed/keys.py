@@ -113,7 +113,9 @@ class RecoveryKey:
         )
 
     def sealing_keys(self) -> list[SealingKey]:
-        """Derive the sealing key of each identity."""
+        """Derive one sealing key from each age private key in this recovery key, the current one
+        first.
+        """
         return [
             SealingKey(
                 str(identity.to_public()),
@@ -164,7 +166,11 @@ class Keyring:
         return SealingKey.read(path)
 
     def recovery_key(self, needed_for: str) -> RecoveryKey:
-        """Read the recovery key for the file named ``needed_for``; raises StorageError."""
+        """Read the recovery key that the user has named, or else the one in the key folder.
+
+        Raises ``KeyMissing`` if there is none or it is invalid. ``needed_for`` names the sealed
+        file in that error.
+        """
         path = Path(self.given or Path(self.folder, RECOVERY_KEY))
         if not self.opens():
             raise KeyMissing(
