@@ -95,6 +95,10 @@ class LogFile:
     """A log file that is rotated by size, and reopened if something else renames it."""
 
     def __init__(self, path: Path, size: int = FILE_BYTES, kept: int = FILES_KEPT) -> None:
+        """Open ``path`` for appending, creating its directory, or raise ``ConfigError``.
+
+        The file is rotated at ``size`` bytes, and ``kept`` older files are retained.
+        """
         self._path = path.absolute()
         self._size = size
         self._kept = kept

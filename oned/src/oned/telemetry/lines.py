@@ -68,9 +68,7 @@ class Lines:
         return whole.replace("\0", "\\0").encode("utf-8", "backslashreplace").decode()
 
     def prefix(self, module: str, level: str) -> str:
-        """Return the start of a line: the time or syslog priority, and then ``[Z0][module][I]:
-        ``.
-        """
+        """Return a line's prefix: the time or syslog priority, then zone, module and level."""
         letter, rank = _LEVELS.get(level, _LEVELS["error"])
         begin = f"<{rank}>" if self._ranked else f"{time.ctime()} "
         return f"{begin}[Z{self.zone_id}][{module}][{letter}]: "

@@ -27,6 +27,7 @@ class LogQueue:
     """
 
     def __init__(self, destination: Stream) -> None:
+        """Start the thread that writes queued records to ``destination``."""
         self._destination = destination
         self._changed = threading.Condition()
         self._records: deque[str] = deque()

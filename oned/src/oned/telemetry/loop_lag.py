@@ -21,6 +21,7 @@ class LagMonitor:
     """
 
     def __init__(self, late: Callable[[float], object]) -> None:
+        """Prepare to call ``late`` with each measured lag, in seconds."""
         self._late = late
         self._timer: asyncio.TimerHandle | None = None
         self._watched_until = 0.0
@@ -33,7 +34,9 @@ class LagMonitor:
         self._timer = asyncio.get_running_loop().call_later(pause, self._beat, now + pause)
 
     def note_scrape(self) -> None:
-        """Measure at the full rate from now on, because the metrics are being read."""
+        """Measure more often for the next ``_WATCHED_SECONDS``, because the metrics are being
+        read.
+        """
         now = time.monotonic()
         was_watched = now < self._watched_until
         self._watched_until = now + _WATCHED_SECONDS

@@ -1,8 +1,10 @@
 """One server's Prometheus registry, and the gauges that mirror ``/status``.
 
-Other packages add their metrics to the same registry: see ``oned.node.metrics``.
+An *impairment* is a fault that makes a server less fit to lead. An impaired leader hands over its
+role in an *automatic transfer*.
 
-The ``opennebula_ha_*`` metrics are those of OpenNebula's exporter; ``oned.server.exporter`` has its
+Other packages add their metrics to the same registry: see ``oned.node.metrics``. The
+``opennebula_ha_*`` metrics are those of OpenNebula's exporter; ``oned.server.exporter`` has its
 others. docs/reference/admin-api.md describes ``/status``.
 """
 
@@ -308,8 +310,10 @@ class Metrics:
         self._received.set(snapshots["received_bytes"])
 
     def _observe_members(self, status: Mapping[str, Any], *, leads: bool) -> None:
-        """Update which members are refused and, on a leader, their lag, contact and
-        reachability.
+        """Update the gauges about the zone's members.
+
+        Every server shows whose votes it refuses. Only a leader shows the members' lag, last
+        contact and reachability, and the counts of voters.
         """
         # Clear first, so that no stale value remains for a former member, or after stepping down.
         known_to_leaders = (self._lag, self._contact, self._reachable, self._one_errors)

@@ -105,7 +105,7 @@ class Endings:
         }
 
     def told(self, scraper: object, time: float) -> None:
-        """Record that a scraper has received the series of that time."""
+        """Record ``time`` as the scraper's last scrape. Only ``SCRAPERS_MAX`` scrapers are kept."""
         self._told.pop(scraper, None)
         self._told[scraper] = time
         if len(self._told) > SCRAPERS_MAX:

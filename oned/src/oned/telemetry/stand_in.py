@@ -39,7 +39,11 @@ _PROBES = {"/healthz": "healthy", "/readyz": "ready", "/leader": "leader"}
 
 
 def build_answer(path: str, last: Mapping[str, Any]) -> tuple[bool, Mapping[str, Any]]:
-    """Return whether a request to a blocked server succeeds, and the body of its response."""
+    """Return whether a request for ``path`` succeeds on a blocked server, and its JSON body.
+
+    ``/livez`` succeeds. So does ``/status`` if there is a ``last`` status, which is returned with
+    the database marked as stuck. All other requests fail.
+    """
     if path == "/livez":
         return True, {"live": True}
     if path == "/status" and last:

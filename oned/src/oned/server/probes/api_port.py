@@ -36,10 +36,10 @@ class Facts:
 
 
 def witnesses(name: str, peers: Mapping[str, Facts]) -> list[str]:
-    """Return the peers that can connect to some API port, if all find that of ``name`` blocked.
+    """Return the peers that confirm that the API port of the server ``name`` is blocked.
 
-    Otherwise return []. A peer that reaches no port, for example because of its own firewall,
-    proves nothing.
+    Only peers that can connect to some API port count, since the others may be behind a firewall
+    themselves. Returns [] unless all of those find the port blocked.
     """
     able = [peer for peer, facts in peers.items() if facts.open]
     return able if all(name in peers[peer].blocked for peer in able) else []

@@ -1,4 +1,4 @@
-"""Reports the standing problems that follow from this server's status and settings."""
+"""Reports the lasting problems that follow from this server's status and settings."""
 
 from __future__ import annotations
 
@@ -40,10 +40,10 @@ class Conditions(Probe[None]):
         self._quiet_until = 0.0
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
-        """Yield the node's troubles, a disabled audit trail, and problems in status and tables.
+        """Yield findings for the Raft node's faults, a disabled audit trail, and the zone's state.
 
-        If status and tables show none, they are skipped for ``_QUIET_SECONDS``, or until Raft's
-        state changes.
+        The zone's state comes from ``/status`` and the database. If it shows no problem, it is not
+        examined again for ``_QUIET_SECONDS``, or until Raft's state changes.
         """
         if troubles := self._services.database.troubles():
             yield problems.TROUBLE.found("; ".join(troubles))

@@ -108,8 +108,9 @@ class Keys(Repeated[Facts]):
         return Facts(self.failing, self._fingerprint)
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
-        """Store the peers' key fingerprints, and return at most one finding, of faults or a
-        notice.
+        """Store the fingerprints of the peers' one_key, and yield at most one finding.
+
+        The finding lists this server's faults or, if there are none, has its current notice.
         """
         self._others = {name: peer.fingerprint for name, peer in peers.items() if peer.fingerprint}
         return self.findings([peer.failing for peer in peers.values()], self._notice)
@@ -127,11 +128,14 @@ class Keys(Repeated[Facts]):
         return self._services.vault.read(), faults
 
     def _key_fault(self, cipher: AttributeCipher | None) -> str:
-        """Return a phrase if one_key (``cipher``) is missing though needed, or is wrong; else "".
+        """Return a phrase if this server's one_key is wrong, or missing though needed; else "".
 
-        While nothing is encrypted, the most common key among the servers is right, with a notice
-        unless a majority has it. Also store the key's fingerprint, and make the vault use a key
-        that fits the zone's data.
+        ``cipher`` is made from that key, and is None without one. While the zone has nothing
+        encrypted, the most common key among the servers counts as right, and a notice is set unless
+        a majority has it.
+
+        This also stores the key's fingerprint. If the key fits the zone's data, the server uses it
+        from now on.
         """
         reader = self._services.database.reader
         self._fingerprint = own = cipher.sign("fingerprint")[:32] if cipher else ""

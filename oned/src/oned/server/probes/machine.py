@@ -167,7 +167,11 @@ class Disk(pace.DiskProbe):
         return self.end()
 
     def _may_skip_sync(self) -> bool:
-        """Return True if this server is alone and idle, and its disk was healthy a moment ago."""
+        """Return True if the test sync can be skipped this time.
+
+        It can if this server has no peers, its log has not grown, and the last sync was recent and
+        showed no fault.
+        """
         was_slow = bool(self._seconds) and self._seconds[-1] >= pace.SYNC_SECONDS
         if was_slow or self._failures or self._shortage or self._index != self._synced_index:
             return False

@@ -1,4 +1,8 @@
-"""Reports a failure of DNS, and confirms that remembered addresses still belong to the servers."""
+"""Reports a failure of DNS, and confirms that remembered addresses still belong to the servers.
+
+A name's *remembered* addresses are the IPs from its last successful lookup, which are used while
+DNS fails. Servers send each other their *facts* once a second.
+"""
 
 from __future__ import annotations
 
@@ -68,10 +72,11 @@ class Names(Probe[Facts]):
         self._failing_since: dict[str, float] = {}
 
     def confirmed(self, host: str) -> list[str]:
-        """Return the remembered addresses of a member's API to which a session may be sent.
+        """Return the remembered addresses of ``host`` to which a client's credentials may be sent.
 
-        With HTTPS, the certificate protects it. Otherwise the member must be authenticated at that
-        address on the peer port, or say there that the address is its own.
+        ``host`` is the name in a member's API URL. With HTTPS, all are safe, because the
+        certificate is verified. Otherwise the member must be connected at that address on the
+        authenticated peer port, or have reported the address as its own.
         """
         remembered = SERVERS.remembered(host)
         members = [member for member in self._configuration().members if _api_host(member) == host]
@@ -85,7 +90,11 @@ class Names(Probe[Facts]):
         return [address for address in remembered if address in proven]
 
     def facts(self) -> Facts:
-        """Return the remembered API addresses, those that are this server's, and its pod's IP."""
+        """Return this server's facts about addresses, to send to its peers.
+
+        They have the remembered addresses of the members' APIs, the known addresses at which this
+        server listens, and its pod's IP.
+        """
         hosts = map(_api_host, self._configuration().members)
         remembered = {address for host in hosts for address in SERVERS.remembered(host)}
         pod_ip = self._environment.pod_ip
@@ -93,7 +102,7 @@ class Names(Probe[Facts]):
         return Facts(tuple(remembered), tuple(filter(self._listens_at, asked)), pod_ip)
 
     def hear(self, peer: str, facts: Facts) -> None:
-        """Store a peer's facts, and remember its pod's IP for its names that do not resolve."""
+        """Store a peer's facts. If DNS fails for the peer's names, map them to its pod's IP."""
         self._peers[peer] = facts
         if facts.pod_ip and (member := self._configuration().named(peer)):
             for host in _names(member):
@@ -120,10 +129,10 @@ class Names(Probe[Facts]):
                 yield PEER_NAMES.found(detail, severity=Severity.NOTICE)
 
     def _lasting_failures(self) -> list[str]:
-        """Update since when the peers' names fail, and return those that have failed for long.
+        """Return the peers' DNS names that have failed to resolve for long enough to be reported.
 
-        "No such name" does not count for a peer that is down: a dead pod's name is expected to be
-        gone.
+        This also records when each began to fail. "No such name" does not count for a peer that is
+        down: a dead pod's name is expected to be gone.
         """
         now = time.monotonic()
         before = self._failing_since

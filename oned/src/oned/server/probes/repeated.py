@@ -87,11 +87,11 @@ class Repeated(Probe[F]):
     def findings(self, peers: Sequence[Collection[str]], notice: str = "") -> Iterator[Finding]:
         """Yield at most one finding, which lists this server's faults.
 
-        A fault that has just ended still counts while a peer has it. The finding is only a notice
-        if all peers have these faults too, and one has more.
+        A fault that has just ended still counts while a peer has it. If all peers have these faults
+        too, and one has more, the finding is lowered to a notice, which causes no change of leader.
 
         Args:
-            peers: ``failing`` of each peer.
+            peers: the names of each peer's current faults.
             notice: a text to report as a notice if there is no fault.
         """
         theirs = [set(failing) for failing in peers]

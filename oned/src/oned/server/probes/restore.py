@@ -1,4 +1,7 @@
-"""Reports what a restored zone waits for, and the VMs that differ from its database."""
+"""Reports what a restored zone waits for, and the VMs that differ from its database.
+
+After a restore, the zone *compares* its database with what is really on its hosts and datastores.
+"""
 
 from __future__ import annotations
 

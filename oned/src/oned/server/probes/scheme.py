@@ -93,7 +93,11 @@ class Scheme(Probe[str]):
         return "" if member is None else member.endpoint
 
     async def _store(self, schemes: Mapping[str, str]) -> None:
-        """Commit those ``schemes``, by server name, that differ. A failure is only logged."""
+        """Update the registered endpoints whose scheme differs from the one in ``schemes``.
+
+        ``schemes`` maps server names to "http", "https", or "" for no change. A failure is only
+        logged.
+        """
         wrong = {
             member.name: schemes[member.name]
             for member in self._database.configuration().members

@@ -40,7 +40,10 @@ class Need(NamedTuple):
 
 
 def needs(hooks: Iterable[Hook]) -> list[Need]:
-    """Return the script files that a leader must have for these hooks, without duplicates."""
+    """Return the script files that a leader must have for these hooks, without duplicates.
+
+    A command that only a shell could resolve is skipped, as is an absolute path on a remote host.
+    """
     by_program: dict[str, Need] = {}
     for hook in sorted(hooks, key=lambda candidate: (candidate.is_remote, candidate.oid)):
         program = "".join(hook.template.get("COMMAND").split(maxsplit=1)[:1])
@@ -111,7 +114,10 @@ class Scripts(Repeated[Facts]):
         return Facts(self.failing, self._digests)
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
-        """Return at most one finding: unusable scripts, or else a notice if a peer's differ."""
+        """Yield one finding that lists this server's unusable scripts, if it has any.
+
+        Otherwise, yield a notice if a peer has another version of a script.
+        """
         differing = [
             (name, program)
             for name, peer in peers.items()

@@ -94,15 +94,19 @@ class RevertCheck:
         self._stop_work(term)
 
     def changed(self, changes: Sequence[RowChange]) -> None:
-        """On a working leader, begin a check if changed ``system_attributes`` rows call for one."""
+        """Begin a check if changed rows of ``system_attributes`` show that one is due.
+
+        Does nothing unless this server leads, and its background work is running.
+        """
         is_relevant = any(row.key in (reverts.NAME, LEVEL, activation.COPY) for row in changes)
         if is_relevant and self._term is not None and self._is_working:
             self._advance(self._term)
 
     def report(self) -> dict[str, object]:
-        """Return ``last_revert`` for ``/status``, and ``activation`` as None during a check.
+        """Return the fields to merge into ``/status``. ``last_revert`` is "" if there was none.
 
-        It is then unknown whether an active zone stays active.
+        During a check of an active zone, they also set ``activation`` to None, because it is
+        unknown whether the zone stays active.
         """
         fields: dict[str, object] = {"last_revert": ""}
         with suppress(StorageError):  # the store has reported it
@@ -120,7 +124,8 @@ class RevertCheck:
     def _advance(self, term: Term) -> None:
         """Begin a check if one is due, which blocks writes and stops the leader's work.
 
-        Otherwise unblock writes, start the work, and store a changed ServiceAccount.
+        Otherwise unblock writes and start the work. On Kubernetes, the UID of the pod's
+        ServiceAccount is then stored if it has changed, for later checks.
         """
         zone = self._changes.services.zone.value
         may_act = zone.phase in (Phase.ACTIVE, Phase.ASKING)
@@ -183,7 +188,9 @@ class RevertCheck:
         return index
 
     async def _ask_slice(self) -> None:
-        """Read the mark on the EndpointSlice, and commit what it shows."""
+        """Wait until the EndpointSlice has been read, and store whether its mark proves a
+        revert.
+        """
         await self._changes.decide(reverts.note_slice, await self._cluster.first_mark())
 
     async def _read_future(self, kept: int) -> Future:

@@ -1,7 +1,7 @@
 """Leaves *marks*, the zone's position in its log, on hosts, and reads them back.
 
 After a *cold start*, in which all servers were down, a mark beyond the log proves a *revert*: the
-zone's data was rolled back.
+zone's data was rolled back. An *order* is an action for a host, such as starting a VM.
 """
 
 from __future__ import annotations
@@ -38,7 +38,11 @@ class Witnesses:
         return self._start.value
 
     def mark(self) -> str:
-        """Return the mark of the last applied entry; empty while the zone leaves none."""
+        """Return the mark of the last applied log entry.
+
+        Returns "" if the zone's storage format is too old for marks, or the database cannot be
+        read.
+        """
         with suppress(StorageError):  # the store has reported it
             if self._changes.services.zone.value.level >= reverts.LEVEL:
                 return str(reverts.Mark(self.start.history, self._node.core.applied, self.start.id))
@@ -113,8 +117,10 @@ class _MarkingConnection:
         return await self._connection.run({**order, "mark": self._mark()}, progress)
 
     async def ask(self, query: Query) -> Result:
-        """Send a query to the host, and return its result. "write-records" gets the current
-        mark.
+        """Send a query to the host, and return its result.
+
+        The current mark is added only to "write-records", which saves VMs' definitions beside their
+        disks.
         """
         if query["query"] == "write-records":
             query = query.copy()

@@ -19,7 +19,10 @@ _LISTEN_ADDRESS = re.compile(r'(?im)#.*|(\bLISTEN_ADDRESS\s*=\s*)"?([\w.:%-]+)"?
 
 
 def merge_variables(restored: str, own: str) -> str:
-    """Return this machine's oned.env, followed by the zone's variables that it does not set."""
+    """Return this machine's oned.env, ``own``, with the variables from ``restored`` that it lacks.
+
+    Variables that describe the lost server, such as its name and address, are not taken over.
+    """
     variables = environment_file.parse(restored)[0]
     if not own.strip() and OF_THE_MACHINE.isdisjoint(variables):
         return restored

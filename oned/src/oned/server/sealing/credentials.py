@@ -22,10 +22,11 @@ from oned.storage.store import Store
 
 
 def locate(machine: Layout, store: Store, author: str) -> Environment:
-    """Return the environment with this server's endpoints, unless those are configured already.
+    """Return the environment with this server's endpoints filled in, unless they are configured.
 
-    If this machine has the address of the restored member with its name, or of the backup's
-    ``author``, that one is reused. Otherwise the address is detected.
+    An endpoint in the restored database is reused if its host is this machine. The candidates are
+    the member with this server's name, and ``author``, the server that took the backup. Otherwise
+    the address is detected.
     """
     configuration = store.configurations()[-1][1]
     members = filter(None, map(configuration.named, (machine.environment.server_name, author)))
@@ -58,7 +59,10 @@ def create_login(machine: Layout, store: Store, changes: Replacements) -> Iterat
 
 
 def create_certificate(machine: Layout, changes: Replacements) -> Iterator[str]:
-    """Issue this server's certificate, from a new CA if there is none here, and yield notes."""
+    """Write a new key, a peer certificate and ``ca.crt``, and yield messages for the user.
+
+    If this machine has no CA, one is created first, with a new zone UUID.
+    """
     environment = machine.environment
     owner = machine.owner()
     folder = machine.folders["ca"]

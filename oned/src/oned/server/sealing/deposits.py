@@ -1,7 +1,9 @@
-"""Keeps a server's sealing key, and the deposits: files that root has encrypted for its backups.
+"""Keeps a server's sealing key, and the *deposits*: files that root has encrypted for its backups.
 
-Backups are taken by the server's user, who must not read the CA's key, and on servers that do not
-have it. So root encrypts the CA to the recovery key, and the CA's port hands that to each member.
+The *sealing key* encrypts backups, and the *recovery key* opens them. Backups are taken by the
+server's user, who must not read the CA's key, and on servers that do not have it. So root encrypts
+the CA to the recovery key, and the CA's port hands that to each member. ``authority`` is the CA's
+directory.
 """
 
 from __future__ import annotations
@@ -27,7 +29,11 @@ _REFRESH = "run 'oned pki renew' on this server, as root"
 
 
 def turn_on(machine: Layout, key: SealingKey, authority: Path) -> None:
-    """Store the sealing key and its deposits; raises OnedError."""
+    """Store ``key`` as this server's sealing key, and rewrite the deposits with it.
+
+    A deposit of the CA for a former key is deleted. Raises ``OnedError`` if a file cannot be
+    written.
+    """
     path = _path(machine, keys.SEALING_KEY)
     if path.exists() and key.recipient.encode() not in read_file(path):
         _path(machine, AUTHORITY).unlink(missing_ok=True)  # The new key cannot open it.
@@ -86,9 +92,10 @@ def share(machine: Layout, authority: Path) -> dict[str, bytes]:
 
 
 def accept(machine: Layout, shared: dict[str, bytes]) -> list[Path]:
-    """Store the files from ``share`` that differ, and return the paths of the changed keys.
+    """Store the keys and the CA's deposit that the CA's server has sent, where they differ.
 
-    Raises ``OnedError``.
+    Returns the paths of the keys that changed. Raises ``OnedError`` if a file cannot be read or
+    written.
     """
     changed = []
     for name in (AUTHORITY, keys.SEALING_KEY, keys.RECOVERY_KEY):
@@ -101,7 +108,10 @@ def accept(machine: Layout, shared: dict[str, bytes]) -> list[Path]:
 
 
 def build_manifest(machine: Layout) -> Manifest:
-    """Collect the files for a backup, and name those that neither it nor a deposit has."""
+    """Return a manifest with this server's keys, settings and scripts, for a backup.
+
+    Its ``left_out`` lists, with reasons, the files that are neither included nor in a deposit.
+    """
     collector = Collector(machine)
     collector.add_authority(machine.folders["ca"])
     collector.add_server_files()

@@ -110,7 +110,12 @@ def _text(file: File | None) -> str:
 
 
 def replace_files(manifest: Manifest, machine: Layout, changes: Replacements) -> Iterator[str]:
-    """Give a machine the zone's files in place of its own, and yield notes for the user."""
+    """Install the backup's files in place of this machine's, and yield messages for the user.
+
+    Replaced files and this machine's peer certificates are renamed and kept. An expired CA is not
+    restored, nor are certificates that are useless without their CA. A file outside the server's
+    folders is written only if a setting names it, and it is missing.
+    """
     files = dict(manifest.files)
     for path in machine.server_certificates():
         changes.move_aside(path)
@@ -155,7 +160,11 @@ def _drop_orphans(files: dict[str, File], machine: Layout) -> None:
 
 
 def add_missing_files(manifest: Manifest, machine: Layout, changes: Replacements) -> Iterator[str]:
-    """Give a server of the zone the keys and scripts that it lacks, and yield notes."""
+    """Install the backup's keys and scripts that this server lacks; yield messages for the user.
+
+    Settings and the API's certificate are not restored. The CA is, if this server has none and
+    trusts exactly that one. If the backup's one_key differs, it is saved as ``one_key.of-backup``.
+    """
     tls = machine.config.api_tls
     per_server = (tls.certificate, tls.key) if tls else ()
     takes_authority = _may_take_authority(manifest, machine)

@@ -51,8 +51,10 @@ class Layout:
         }
 
     def path(self, name: str) -> Path | None:
-        """Return the local path for a name; None if it is no server's file, but the operator's,
-        say.
+        """Return the local path of the backup's file ``name``.
+
+        Returns None for a name outside a server's folders, such as a file of the Kubernetes
+        operator.
         """
         special = {
             SETTINGS: self.config.path,
@@ -73,7 +75,10 @@ class Layout:
         )
 
     def named_files(self, variables: Mapping[str, str]) -> Iterator[Path]:
-        """Yield the files that oned.conf, the LDAP file and oned.env's ``variables`` refer to."""
+        """Yield the absolute paths of files named in oned.conf, the LDAP file and ``variables``.
+
+        These are certificates, secrets and leader hooks. ``variables`` are those of oned.env.
+        """
         config = self.config
         tls = config.api_tls
         names: list[Path | str | None] = [

@@ -41,9 +41,10 @@ class Replacements:
             self._undo.close()
 
     def put(self, path: Path, file: File, owner: tuple[int, int]) -> None:
-        """Write a file, unless it has that content already, and keep the former under another name.
+        """Write ``file`` to ``path``, after renaming an existing file there to keep it.
 
-        See ``write_file``.
+        Does nothing if the content is the same. ``owner`` has the IDs of the server's user and
+        group.
         """
         if content_of(path) == file.content:
             return
@@ -72,9 +73,11 @@ def content_of(path: Path) -> bytes | None:
 
 
 def write_file(path: Path, file: File, owner: tuple[int, int]) -> None:
-    """Write a file atomically and durably, for the server's user and group ``owner``.
+    """Write a file atomically and durably, creating missing directories.
 
-    Root does this in directories of that user, so it follows no link to another user's files.
+    If this process is root, the file gets the user and group IDs in ``owner``, but keeps root as
+    its user if ``file.is_roots``. Root writes in directories of the server's user, so it follows no
+    link to another user's files.
 
     Raises:
         StorageError: it cannot be written.

@@ -54,7 +54,9 @@ class Follower:
     """Does nothing unless this server leads a standby. It answers ``standby.ARCHIVE_QUERY``."""
 
     def __init__(self, node: Node, changes: Changes, archiver: Archiver) -> None:
-        """Set up the follower, and route the queries of ``changes.ask`` through it."""
+        """Set up the follower, and wrap ``changes.ask`` so that it answers queries about the
+        archive.
+        """
         self._node = node
         self._changes = changes
         self._archiver = archiver
@@ -226,11 +228,11 @@ class Follower:
         return False
 
     def _lacking_shared_values(self) -> Standby | None:
-        """Return the position if this federated standby lacks its primary's shared values; else
-        None.
+        """Return the position if this standby is in a federation and lacks some of its shared data.
 
-        Without them, such as oneadmin's password, a promotion could not give the federation its
-        values back.
+        Otherwise return None. An earlier release did not keep such values of the primary as
+        oneadmin's password. Without them, a promotion could not give the federation its values
+        back.
         """
         position = self._position()
         is_federated = self._changes.services.membership.epoch
