@@ -157,9 +157,11 @@ class RevertCheck:
             work.following(term)
 
     async def _check(self, term: Term) -> None:
-        """Read the witnesses' marks, and commit a new history if they prove a revert.
+        """Read the witnesses' marks, and treat the zone as restored if they prove a revert.
 
-        Then call ``_advance``, which resumes the leader's work.
+        The zone then begins a new history, holds back its pending actions, and is inactive until it
+        has checked that no other copy runs. In either case, writes and the leader's work resume
+        afterwards.
         """
         if self._is_cold:
             kept = self._last_entry_before(term)

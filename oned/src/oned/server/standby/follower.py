@@ -239,9 +239,14 @@ class Follower:
         return position if position and is_federated and not position.knows_primary else None
 
     async def _start_again(self, after: Standby, reason: str, *, takes_any: bool = False) -> bool:
-        """Commit the next batch of a base from the archive, and return True if there was one.
+        """Commit the next batch of the changes that replace this standby's data with a base's.
 
-        ``reason`` says why the log cannot be followed, and is recorded as the standby's error.
+        Returns False if the archive has no suitable base, or cannot be read; otherwise True.
+
+        Args:
+            after: the standby's current position.
+            reason: why the log cannot be followed, for the standby's error.
+            takes_any: also accept a base that is not newer than ``after``.
         """
         assert self._settings is not None
         self._is_behind = True
