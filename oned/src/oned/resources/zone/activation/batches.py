@@ -37,6 +37,9 @@ def advance(call: Call, limit: int = OBJECTS) -> None:
 
     Nothing happens unless the zone is activating. Images come first, because a pending VM has to
     wait for its images.
+
+    Read-only objects are skipped, and so are images that are adopted with the VM that writes to
+    them.
     """
     state, images, vms = _next(call, limit)
     if state.phase is not Phase.ACTIVATING:

@@ -29,9 +29,10 @@ KEPT_INACTIVE = "it was restored with the option 'inactive'"
 def marked(reader: Reader, *, inactive: bool = False) -> tuple[Statement, ...]:
     """Return the statements that mark a database as a copy, and save the original's endpoints.
 
-    ``reader`` must still list the original's servers. With ``inactive``, the copy never activates
-    itself. An inactive import needs no statements. The row is written at every zone level: older
-    servers ignore it.
+    They also delete any host's report that another zone has taken over. ``reader`` must still list
+    the original's servers. With ``inactive``, the copy never activates itself. A zone that was
+    imported from OpenNebula and is not active yet gets no statements. The row is written in every
+    version of the storage format: older servers ignore it.
     """
     zone = Zone.load(reader, membership.zone_id(reader))
     if zone is None or activation.is_inactive_import(reader):
@@ -113,7 +114,11 @@ def note_answer(call: Call, host: str, signs: list[str], reason_code: str = "") 
 
 
 def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
-    """Make a copy active. The ``unasked`` hosts are asked before their first connection."""
+    """Store the copy as active in ``draft``, and mark exactly the hosts ``unasked`` as unasked.
+
+    This also deletes any record that the zone has handed over to a standby, or that another zone
+    has taken over.
+    """
     draft.delete(attributes.ROWS, standby.HANDOVER)
     draft.delete(attributes.ROWS, takeover.NAME)
     active = replace(copy, phase=Phase.ACTIVE, reason="", reason_code=UNSET)

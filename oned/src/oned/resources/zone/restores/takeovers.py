@@ -2,6 +2,8 @@
 
 The host says so when it refuses this zone's leader. One host may be wrong, so its report is only
 stored until it is confirmed. An inactive zone sends no orders to its hosts.
+
+The zone's *level* is the version of its stored formats.
 """
 
 from __future__ import annotations
@@ -25,10 +27,11 @@ _HISTORY = re.compile(r"[0-9a-f.]+")
 
 
 def note_refusal(call: Call, host: str, successor: Successor) -> None:
-    """Store a host's report, or make the zone inactive if the report counts as confirmed.
+    """Store a host's report of a takeover, or make the zone inactive if the report is confirmed.
 
-    It does if it comes from a second host or the only one, or if the zone's level is too low to
-    store it. ``successor`` is the zone that the host obeys instead.
+    A report is confirmed if another host has made one too, or if ``host`` is the only host. The
+    zone also becomes inactive if its storage format is too old to store reports. ``successor`` is
+    the part of the host's message with the successor's history ID and URL.
     """
     details = f", history {successor['history']} at {successor['endpoint']}"
     text = xml.printable(f"host {host} {activation.SUCCESSOR}{details[:_TEXT_MAX]}")
@@ -47,7 +50,10 @@ def note_refusal(call: Call, host: str, successor: Successor) -> None:
 
 
 def ask_successor(call: Call) -> None:
-    """Make the zone inactive if the zone that the host has named is active at that URL."""
+    """Query the successor at the URL in the stored report. If it is active, deactivate this zone.
+
+    Nothing happens without a stored report that has a URL.
+    """
     report = takeover.read(call.reader)
     own = zone_history.read(call.reader)
     if report is None or not report.endpoint or report.history == own:
