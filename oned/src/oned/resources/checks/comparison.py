@@ -46,10 +46,11 @@ def differing(own: Checked, peers: Peers) -> list[str]:
 
 
 def sharing(own: Checked, peers: Peers, later: Mapping[str, Stamp]) -> Iterator[str]:
-    """Yield a warning for each shared datastore that is other storage than on the peers.
+    """Yield a warning for each datastore that should be shared, but matches no peer's storage.
 
-    The host has read its stamps before (``own``) and after (``later``) the peers. One matching peer
-    is enough: a peer that differs is reported by its own check.
+    ``own`` has the stamps that the host read before the peers did, and ``later`` those it read
+    afterwards. One matching peer is enough: a peer that differs is reported by its own check. No
+    warning is given if a missing mount explains the difference.
     """
     for path, stamp in own["stamps"].items():
         seen = {
@@ -68,7 +69,11 @@ def sharing(own: Checked, peers: Peers, later: Mapping[str, Stamp]) -> Iterator[
 
 
 def _is_same(before: Stamp, after: Stamp, other: Stamp | None) -> bool:
-    """Return True if a peer's stamp lies between this host's two, so the storage is shared."""
+    """Return True if a peer's stamp ``other`` lies between ``before`` and ``after``, inclusive.
+
+    This host read those two before and after the peer, so True means that the storage is shared. A
+    missing or zero stamp never matches.
+    """
     return other is not None and 0 < before["number"] <= other["number"] <= after["number"]
 
 

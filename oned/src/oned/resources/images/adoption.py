@@ -1,4 +1,7 @@
-"""Adopts an image imported from OpenNebula: a storage host converts it to OneZone's layout."""
+"""Adopts an image imported from OpenNebula: a storage host converts it to OneZone's layout.
+
+An *order* is a stored action that the leader sends to a host after the commit.
+"""
 
 from __future__ import annotations
 
@@ -25,10 +28,11 @@ _STATE = BodyPath(Image.KIND, "STATE")
 
 
 def order(draft: Draft, image: Image, front_ends: Sequence[str]) -> None:
-    """Store the order that adopts an image, and lock the image unless it is disabled or broken.
+    """Order a storage host to adopt an image, and lock the image.
 
-    The file may have to be fetched from one of OpenNebula's ``front_ends``. Does nothing for
-    backups, dummy images and images without a SOURCE.
+    The image is not locked if it is disabled, or in ERROR for another reason than a failed
+    adoption. The file may have to be fetched from one of OpenNebula's ``front_ends``. Does nothing
+    for backups, dummy images and images without a SOURCE.
     """
     datastore = draft.call.view(Datastore, image.datastore_id)
     if datastore.is_dummy or datastore.is_backup or not image.source:

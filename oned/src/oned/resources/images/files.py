@@ -50,13 +50,21 @@ def _is_registered(call: Call, image: Image) -> bool:
 
 
 def _is_shared(call: Call, image: Image) -> bool:
-    """Whether another image has its file as SOURCE, perhaps through a link to the directory."""
+    """Return True if another image appears to have this image's file as its SOURCE.
+
+    Only the ends of the paths are compared, since a path may lead through a link. Always False for
+    an image that is locked, or whose file was never created.
+    """
     is_complete = image.format and not image.is_locked
     return bool(is_complete and call.reader.rows(*_SAME_SOURCE(image.body(), image.oid)))
 
 
 def for_backend(call: Call, image: Image, work: Work) -> Work:
-    """Return ``work``, or a copy that names the image's volume if the image is not a file."""
+    """Return the host action ``work``, adapted to the storage of ``image``.
+
+    If the image is a file, ``work`` is returned unchanged. Otherwise a copy gets the image's
+    ``volume``, and a temporary file in the datastore's directory as its ``path``.
+    """
     if image.backend.has_image_files:
         return work
     volume = location(call, image)
@@ -97,13 +105,19 @@ def _timeout_seconds(image: Image, work: Work) -> int:
 
 
 def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
-    """Delete an image's file, and the image when the host has confirmed that.
+    """Put image ``oid`` in state DELETE, and order a host to delete its file.
 
-    ``force`` cancels a copy in progress, and deletes the image even if the file cannot be deleted.
-    For an image in DELETE it stops waiting for the host. A held backup keeps its files.
+    The image is removed when the host confirms. It is removed immediately, and its file stays, if
+    it is marked ``read_only``, or if the file was registered by SOURCE or is shared with another
+    image.
+
+    ``force`` needs ADMIN. It cancels a copy in progress, and removes the image even if the file
+    cannot be deleted. It removes an image immediately if that is already in DELETE, or is a backup
+    that is unfinished or not yet reconciled after a restore of the zone.
 
     Raises:
-        Failure: the caller may not, or the image is in use. The draft is unchanged then.
+        Failure: the caller lacks the right, or the image is in use; or, without ``force``, it is
+            locked or an unreconciled backup. The draft is unchanged then.
     """
     call = draft.call
     stored = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
@@ -145,6 +159,8 @@ def delete_backup(draft: Draft, image: Image, *, force: bool = False) -> None:
     """Order the deletion of a backup's files, and put its image in state DELETE.
 
     The caller must have checked that the backup is not in use.
+
+    With ``force``, the image is removed even if the host fails to delete the files.
     """
     work = backups.deletion(draft.call, image, backups.chain(image))
     order(draft, image, backups.worker(draft.call, image), work, _FORCED if force else "")
@@ -176,7 +192,8 @@ def _check_unlocked(image: Image, *, force: bool) -> None:
 def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
     """Apply a host's result to an image: make it ready, delete it, or put it in ERROR.
 
-    Quotas are corrected to the real size. A finished upload gets its next order.
+    Quotas are corrected to the real size, and a clone stops blocking its original. When an upload
+    ends, the import of its file is ordered, or after a failure the file's deletion.
     """
     image = draft.edit(Image, open_order.oid)
     now = draft.call.now

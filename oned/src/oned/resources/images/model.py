@@ -160,13 +160,13 @@ class Image(PoolObject):
         self.clean_template()
 
     def body(self) -> str:
-        """Update ``cloning_ops``, and return the image's XML."""
+        """Return the image's XML, after setting ``cloning_ops`` to the number of running copies."""
         self.cloning_ops = self.copies
         return PoolObject.body(self)
 
     @property
     def copies(self) -> int:
-        """How many images and apps are being copied from it."""
+        """The number of images and marketplace apps that are being copied from this image."""
         return len(self.clones) + len(self.app_clones)
 
     def clean_template(self) -> None:
@@ -191,11 +191,12 @@ class Image(PoolObject):
 
     @property
     def backend(self) -> backends.Backend:
+        """The storage backend (files, Ceph or LVM) that handles this image."""
         return backends.of_number(self.disk_type).of_image(self.source)
 
     @property
     def is_file(self) -> bool:
-        """Whether it belongs in a file datastore, and cannot be a disk."""
+        """Whether the image is a KERNEL, RAMDISK or CONTEXT file, which cannot be a disk."""
         return self.type in (Type.KERNEL, Type.RAMDISK, Type.CONTEXT)
 
     @property
@@ -289,8 +290,8 @@ def check_count(template: Template, stored: int = 0) -> None:
 def _updated(call: Call, image: Image, former: Template) -> None:
     """Validate an image's updated template, and restore the fixed attributes of a backup.
 
-    An update cannot change PERSISTENT, TYPE, SIZE or FORMAT. An attempt adds a warning, except that
-    PERSISTENT=YES is refused.
+    An update cannot change PERSISTENT, TYPE, SIZE or FORMAT. An attempt to make an OS or DATABLOCK
+    image persistent is refused. Other attempts have no effect, and most add a warning.
     """
     check_count(image.template, former.count())
     for name in _OF_BACKUPS if image.is_backup else ():
@@ -330,7 +331,10 @@ _STATE = BodyFields(Image.KIND, "STATE")
 
 
 def _shown_backup(call: Call, oid: int, body: str) -> str:
-    """Return a backup's XML, as LOCKED if a restored zone has not verified its files yet."""
+    """Return a backup's XML, with LOCKED instead of READY if its files are not yet verified.
+
+    Backups are verified after a restore of the zone.
+    """
     source, state, datastore = _BACKUP.read(body)
     is_ready = state == State.READY and source != DUMMY_SOURCE
     if is_ready and unverified.is_unsurveyed(call.reader, datastore=datastore, image=oid):
@@ -339,10 +343,11 @@ def _shown_backup(call: Call, oid: int, body: str) -> str:
 
 
 def _shown(call: Call, oid: int, body: str) -> str:
-    """Return an image's XML for the caller, without the secrets in its URL unless they own it.
+    """Return an image's XML as the caller may see it.
 
-    The owner needs the full URL, because Terraform replaces an image whose PATH differs. Backups go
-    through ``_shown_backup``.
+    Secrets in the PATH URL are removed unless the caller owns the image. The owner needs the full
+    URL, because Terraform replaces an image whose PATH differs. A READY backup is shown as LOCKED
+    while a restored zone has not verified its files.
     """
     if _TYPE.read(body)[0] == Type.BACKUP:
         return _shown_backup(call, oid, body)
