@@ -1,8 +1,8 @@
 """Answers the query ``check``, which looks for problems in the host's configuration.
 
 This module gathers facts concurrently, and ``findings`` evaluates them. A *finding* is a message
-that describes one problem. Each part of the check has a timeout, so a hanging mount or an
-unreachable peer delays only its own finding.
+that describes one problem. All parts of a check add their facts to one *result*, a ``Checked``.
+Each part has a timeout, so a hanging mount or an unreachable peer delays only its own finding.
 """
 
 from __future__ import annotations
@@ -35,7 +35,10 @@ _STORAGE_PROGRAMS = ("qemu-img", "tar")
 
 
 async def check(mounts: Mounts, query: Check) -> Result:
-    """Run the checks that the query asks for, and return a ``Checked`` as the ``details``."""
+    """Run the checks that the query asks for, and return their findings and facts as ``details``.
+
+    The query may also open or close migration ports, for other hosts to test.
+    """
     return {"outcome": "done", "details": dict(await _Checking(mounts, query).run())}
 
 

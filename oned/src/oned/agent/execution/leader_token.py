@@ -78,8 +78,10 @@ class LeaderToken:
         return stored
 
     def _admit(self, stored: _Stored) -> None:
-        """Raise ``Stale`` if this leader is of another zone, a replaced history or an older
-        term.
+        """Raise ``Stale`` if the host's ``stored`` token rules this leader out.
+
+        That is so if the leader belongs to another zone, has a history that a restore has replaced,
+        or has an older term in the same history.
         """
         history = self.token["history"]
         term = self.token["term"]

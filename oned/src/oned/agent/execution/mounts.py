@@ -45,7 +45,11 @@ class Mounts:
         return await self.read(self.system.space, directory, SPACE_SECONDS)
 
     async def require_shared(self, directory: str) -> None:
-        """Raise ``NotMounted`` if files in this datastore would end up on the host's own disk."""
+        """Raise ``Failed`` unless the datastore at ``directory`` is mounted, or has a ``.shared``
+        marker file.
+
+        Otherwise its files would end up on the host's own disk.
+        """
         marker = f"{directory}/{SHARED_MARKER}"
         if await self.read(self.system.exists, marker, SPACE_SECONDS):
             return

@@ -57,7 +57,10 @@ async def pipe(
     """
 
     async def run(host: str, command: Sequence[str], end: BinaryIO, stream: str) -> None:
-        """Run a command on a host with the pipe's ``end`` as stdin or stdout, then close that."""
+        """Run ``command`` on ``host``, and then close ``end``, its end of the pipe.
+
+        ``stream`` is "stdin" or "stdout", and says which of the two is connected to ``end``.
+        """
         options: dict[str, Any] = {stream: end.fileno()}
         with end:
             if await remote.is_remote(host):
@@ -106,7 +109,12 @@ async def grow(path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
 async def examine(
     source: str, safe_addresses: Sequence[str] = (), reading: Reading | None = None
 ) -> ImageInfo:
-    """Return the format and size that ``fetch`` would give a file or URL as a disk image."""
+    """Return the format and size that the file or URL ``source`` would have once imported as a disk
+    image.
+
+    ``safe_addresses`` lists the otherwise restricted addresses that a URL may reach. ``reading``
+    has options such as checksums and the member of an archive.
+    """
     return await _download(source=source, safe_addresses=safe_addresses, reading=reading or {})
 
 
@@ -117,9 +125,12 @@ async def fetch(
     safe_addresses: Sequence[str] = (),
     reading: Reading | None = None,
 ) -> ImageInfo:
-    """Copy, unpack and convert a path or URL to ``target``, and return its format and size.
+    """Copy the file or URL ``source`` to ``target``, unpack and convert it, and return its format
+    and size.
 
-    Raises ``Failed`` if the image is clearly above ``limit_mb``, or is a damaged qcow2 file.
+    ``safe_addresses`` lists the otherwise restricted addresses that a URL may reach. ``reading``
+    has options such as checksums and the member of an archive. Raises ``Failed`` if the image is
+    clearly above ``limit_mb``, or is a damaged qcow2 file.
     """
     info = await _download(
         source=source,
@@ -155,10 +166,10 @@ async def _check_qcow2(path: str) -> None:
 
 
 def virtual_mb(path: str, disk_format: str) -> int:
-    """Return a disk's size as a guest sees it.
+    """Return a disk's virtual size in MB.
 
-    Unless it is raw, raise ``Failed`` if its header has another format, or names a backing or data
-    file.
+    For a format other than raw, raises ``Failed`` if the file's header has a different format, or
+    names a backing or data file.
     """
     if disk_format == "raw":
         return megabytes(os.path.getsize(path))

@@ -55,10 +55,10 @@ def find(agent: str) -> str:
 async def _run(
     agent: str, options: dict[str, str], action: str, seconds: int, lock: Lock | None
 ) -> None:
-    """Run a fence agent's ``action`` for at most ``seconds``, or raise a censored
-    ``ProgramFailed``.
+    """Run a fence agent's ``action``, such as ``off``, for at most ``seconds``.
 
-    If a lock is given, the program outlives this process.
+    If the agent fails or times out, raise ``ProgramFailed`` with secrets masked in the message. If
+    ``lock`` is given, the program inherits it, and keeps running even if this process is killed.
     """
     # Agents strip one pair of quotes, which keeps a value's own quotes and blanks.
     lines = [f'{name}="{value}"\n' for name, value in options.items() if value]

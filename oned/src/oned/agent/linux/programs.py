@@ -97,7 +97,7 @@ async def run(
     seconds: float | None = None,
     outlives_agent: bool = False,
 ) -> str:
-    """Run a program, and return its output. When this returns or is cancelled, it has ended.
+    """Run a program, and return its output. Even if cancelled, wait for the program's exit.
 
     Args:
         program: its name.
