@@ -87,6 +87,7 @@ def read(reader: Reader) -> Import | None:
 
 
 def is_inactive_import(reader: Reader) -> bool:
+    """Return True if the zone was imported, and its activation has not begun."""
     imported = read(reader)
     return imported is not None and imported.phase is Phase.INACTIVE
 
@@ -119,7 +120,10 @@ def phase(reader: Reader) -> Phase:
 
 
 def advice(reader: Reader) -> str:
-    """Return a message on why a copied zone is inactive and what to do; "" for any other zone."""
+    """Return a message that says why a restored or copied zone is inactive, and what to do.
+
+    Return "" if the zone is not an inactive copy.
+    """
     if (copy := inactive_copy(reader)) is None:
         return ""
     if text := standby.advice(reader):

@@ -123,7 +123,10 @@ def transient(text: str, code: Code = Code.INTERNAL) -> Failure:
 
 
 def lost(reason: str, *, writes: bool) -> Failure:
-    """Build the failure for a lost answer. For a write, the outcome is unknown."""
+    """Build the failure for a call whose answer never arrived, with ``reason`` in its text.
+
+    If the call ``writes``, its outcome is unknown. Otherwise the failure is transient.
+    """
     if writes:
         return Failure(Code.INTERNAL, UNKNOWN.format(reason=reason), kind=FailureKind.UNKNOWN)
     return transient(f"Cannot process request, {reason}")
@@ -142,7 +145,10 @@ def not_supported(what: str, *, attribute: str = "") -> Failure:
 
 
 def level_too_low(feature: str, lagging: tuple[str, ...]) -> Failure:
-    """Build the failure for a feature above the zone's level, naming the servers to upgrade."""
+    """Build the failure for a ``feature`` that needs a higher zone level (feature version).
+
+    The text names the ``lagging`` servers. If there are none, it says that the level is held.
+    """
     reason = (
         f"these run a former release, or are not connected: {', '.join(lagging)}"
         if lagging
@@ -162,7 +168,10 @@ def wrong_parameter(text: str, *, attribute: str = "", reason: str = "") -> Fail
 
 
 def not_found(word: str, oid: int) -> Failure:
-    """Build the NO_EXISTS failure for an object of the kind ``word``. The ID -1 means its pool."""
+    """Build the NO_EXISTS failure for the object ``oid`` of the type ``word``, such as "image".
+
+    For the ID -1, the text says "Pool" instead of an ID.
+    """
     where = "Pool" if oid == -1 else f"[{oid}]"
     text = f"Error getting {word} {where}."
     reason = f"There is no {word} {oid}"
@@ -170,7 +179,10 @@ def not_found(word: str, oid: int) -> Failure:
 
 
 def from_template(error: TemplateError, code: Code = Code.INTERNAL, prefix: str = "") -> Failure:
-    """Convert a ``TemplateError`` to a failure about its attribute, or else the entire template."""
+    """Convert a ``TemplateError`` to a ``Failure`` with ``code``, and ``prefix`` before its text.
+
+    The failure names the error's attribute or, if it has none, the whole template.
+    """
     attribute = error.attribute or subjects.TEMPLATE
     return Failure(code, f"{prefix}{error}", attribute=attribute, reason=error.reason)
 
@@ -201,7 +213,10 @@ def referenced() -> Iterator[None]:
 def unauthorized(
     uid: int, message: str = "", *, word: str = "-", attribute: str = "", reason: str = ""
 ) -> Failure:
-    """Build an AUTHORIZATION failure, with a default text if there is no message."""
+    """Build an AUTHORIZATION failure for the user ``uid``.
+
+    Without a ``message``, the text says that the user may not act on ``word``, a type of object.
+    """
     rest = f": {message}" if message else f"not authorized to perform action on {word}"
     reason = reason or message or "You may not do this"
     return Failure(Code.AUTHORIZATION, f"User [{uid}] {rest}.", attribute=attribute, reason=reason)
@@ -217,7 +232,7 @@ def from_query(
 
 
 def from_proposal(error: _ProposalError) -> Failure:
-    """Translate a failed or uncertain proposal into the failure that the caller sees."""
+    """Convert the error from proposing a Raft log entry to the failure that the client sees."""
     match error:
         case OutcomeUnknown():
             return lost("leadership was lost while the change was being replicated", writes=True)
