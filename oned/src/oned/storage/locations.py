@@ -63,7 +63,10 @@ class Place(Protocol):
     """A file or folder, in a directory or a bucket."""
 
     def put(self, path: Path, *, replace: bool) -> None:
-        """Store the local file ``path`` here, atomically. Only ``replace`` allows overwriting."""
+        """Copy the local file ``path`` to this place atomically.
+
+        Overwrite a file only with ``replace``.
+        """
         ...
 
     def fetch(self, path: Path) -> None:
@@ -87,7 +90,10 @@ class Place(Protocol):
         ...
 
     def files_after(self, name: str) -> list[str]:
-        """Return the file names that sort after ``name``. The folder must have no subfolders."""
+        """Return the names of this folder's files that sort after ``name``.
+
+        It must have no subfolders.
+        """
         ...
 
     def folders(self) -> list[str]:
@@ -96,7 +102,7 @@ class Place(Protocol):
 
 
 def place(location: str, environ: Mapping[str, str] | None = None) -> Place:
-    """Return the ``Directory`` or ``Bucket`` for a URL or a path, without accessing it.
+    """Return the place that a URL or a path names.
 
     Raises:
         StorageError: the URL is malformed, or its scheme is unknown.
@@ -115,8 +121,8 @@ def place(location: str, environ: Mapping[str, str] | None = None) -> Place:
     if scheme == "s3":
         if not url.netloc or url.query or url.fragment:
             raise StorageError(f"{location}: an object is given as s3://bucket/folder/name{SUFFIX}")
-        variables = dict(os.environ if environ is None else environ)
-        return Bucket(url.netloc, unquote(url.path).strip("/"), variables)
+        given = dict(os.environ if environ is None else environ)
+        return Bucket(url.netloc, unquote(url.path).strip("/"), given)
     raise StorageError(f"{location}: give a path, file:///… or s3://bucket/…")
 
 
@@ -127,12 +133,10 @@ class Directory:
     path: Path
 
     def put(self, path: Path, *, replace: bool) -> None:
-        """Copy the file ``path`` to ``self.path`` atomically, creating missing directories.
+        """Copy the file ``path`` to this place atomically. Overwrite a file only with ``replace``.
 
-        Storing a backup also deletes stale temporary files beside it.
-
-        Raises:
-            StorageError: the target exists and ``replace`` is False, or I/O failed.
+        Missing parent directories are created. Storing a ``.bck`` file also deletes old temporary
+        files beside it.
         """
         target = self.path
         if target.exists() and not replace:
@@ -147,7 +151,7 @@ class Directory:
             raise translated(error, f"write the backup {target}") from error
 
     def fetch(self, path: Path) -> None:
-        """Copy the file at ``self.path`` to ``path``, or raise ``StorageError``."""
+        """Copy the file at this place to ``path``."""
         if not self.path.is_file():
             raise StorageError(f"there is no backup {self.path}")
         try:
@@ -156,7 +160,7 @@ class Directory:
             raise translated(error, f"read the backup {self.path}") from error
 
     def delete(self) -> None:
-        """Delete the file at ``self.path`` durably, if it exists."""
+        """Delete the file at this place, if it exists, and sync its directory."""
         try:
             self.path.unlink(missing_ok=True)
             if self.path.parent.is_dir():
@@ -165,7 +169,7 @@ class Directory:
             raise translated(error, f"delete the backup {self.path}") from error
 
     def listed(self) -> list[Stored]:
-        """Return the newest ``LISTED_MAX`` backups in this directory, oldest first."""
+        """Return the newest ``LISTED_MAX`` backups (``*.bck``) in this directory, oldest first."""
         try:
             backups = [
                 Stored(file.as_uri(), stat.st_size, datetime.fromtimestamp(stat.st_mtime, UTC))
@@ -177,23 +181,25 @@ class Directory:
         return _bounded(backups)
 
     def below(self, name: str) -> Directory:
-        """Return the place of the file or folder ``name`` in this directory."""
+        """Return the place of the entry ``name`` in this directory. It need not exist."""
         return Directory(self.path / name)
 
     def files(self) -> list[str]:
-        """Return the names of the files in this directory; [] if it does not exist."""
+        """Return the names of the files in this directory, or [] if it does not exist."""
         return self._names(are_folders=False) if self.path.is_dir() else []
 
     def files_after(self, name: str) -> list[str]:
-        """Return the names of the files in this directory that sort after ``name``."""
+        """Return the names of this directory's files that sort after ``name``."""
         return [each for each in self.files() if each > name]
 
     def folders(self) -> list[str]:
-        """Return the subdirectories' names. A missing directory raises ``StorageError``."""
+        """Return the names of this directory's subdirectories."""
         return self._names(are_folders=True)
 
     def _names(self, *, are_folders: bool) -> list[str]:
-        """Return the names of either the subdirectories or the files, or raise ``StorageError``."""
+        """Return the names of the subdirectories if ``are_folders``, and else of all other
+        entries.
+        """
         try:
             with os.scandir(self.path) as entries:
                 return [entry.name for entry in entries if entry.is_dir() == are_folders]
@@ -215,11 +221,10 @@ class Bucket:
         return f"Bucket({self._url(self.key)!r})"
 
     def put(self, path: Path, *, replace: bool) -> None:
-        """Upload the file ``path`` to this key, and verify the stored size.
+        """Upload the file ``path`` to this key. Overwrite an object only with ``replace``.
 
-        Raises:
-            StorageError: the object exists and ``replace`` is False, or the upload failed. An
-                object of the wrong size is deleted.
+        If the stored object has another size than the file, it is deleted and ``StorageError`` is
+        raised.
         """
         import obstore  # noqa: PLC0415 - 10 MB that no other command needs
 
@@ -239,8 +244,7 @@ class Bucket:
     def fetch(self, path: Path) -> None:
         """Download this object to ``path``.
 
-        Raises:
-            StorageError: the download failed or is incomplete, or the object changed meanwhile.
+        Raise ``StorageError`` if it is incomplete or changes meanwhile.
         """
         import obstore  # noqa: PLC0415
 
@@ -261,7 +265,7 @@ class Bucket:
             raise StorageError(f"{self._url(self.key)} did not arrive whole: try again")
 
     def delete(self) -> None:
-        """Delete the object at this key, if it exists."""
+        """Delete the object with this key, if it exists."""
         import obstore  # noqa: PLC0415
 
         # S3 does not fail for a missing key, so "not found" means the bucket or the user.
@@ -269,7 +273,9 @@ class Bucket:
             obstore.delete(self._store(), self.key)
 
     def listed(self) -> list[Stored]:
-        """Return the newest ``LISTED_MAX`` backups directly under this key, oldest first."""
+        """Return the newest ``LISTED_MAX`` backups (``*.bck``) directly under this key, oldest
+        first.
+        """
         import obstore  # noqa: PLC0415
 
         with self._translated("list"):
@@ -283,15 +289,18 @@ class Bucket:
         return _bounded(backups)
 
     def below(self, name: str) -> Bucket:
-        """Return the place ``<key>/<name>`` in the same bucket, which shares this S3 client."""
+        """Return the place with the key ``<this key>/<name>``, which shares this S3 client."""
         return Bucket(self.bucket, f"{self.key}/{name}".lstrip("/"), self.environ, self._client)
 
     def files(self) -> list[str]:
-        """Return the names of the objects directly under this key."""
+        """Return the names, without their folder, of the objects directly under this key."""
         return [PurePosixPath(each["path"]).name for each in self._listing()["objects"]]
 
     def files_after(self, name: str) -> list[str]:
-        """Return the names of the objects under this key that sort after ``name``."""
+        """Return the names of this folder's objects that sort after ``name``.
+
+        It must have no subfolders.
+        """
         import obstore  # noqa: PLC0415
 
         with self._translated("list"):
@@ -299,18 +308,20 @@ class Bucket:
         return [PurePosixPath(metadata["path"]).name for metadata in objects]
 
     def folders(self) -> list[str]:
-        """Return the names of the folders (S3's common prefixes) directly under this key."""
+        """Return the names of the folders (common prefixes) directly under this key."""
         return [PurePosixPath(each).name for each in self._listing()["common_prefixes"]]
 
     def _listing(self) -> Any:
-        """Request the ``objects`` and ``common_prefixes`` directly under this key from S3."""
+        """Return S3's listing of the ``objects`` and ``common_prefixes`` directly under this
+        key.
+        """
         import obstore  # noqa: PLC0415
 
         with self._translated("list"):
             return obstore.list_with_delimiter(self._store(), prefix=self.key or None)
 
     def _size(self, store: S3Store) -> int | None:
-        """Return this object's size in bytes, or None if it does not exist."""
+        """Return the size of this object in bytes, or None if it does not exist."""
         import obstore  # noqa: PLC0415
 
         try:
@@ -326,20 +337,22 @@ class Bucket:
         return self._client[0]
 
     def _connect(self) -> S3Store:
-        """Build an S3 client from the ``AWS_*`` variables, or raise ``StorageError``."""
+        """Build an S3 client with the region, endpoint, CA and credentials from the ``AWS_*``
+        variables.
+        """
         from obstore.store import S3Store  # noqa: PLC0415
 
-        environ = self.environ
-        region = environ.get("AWS_REGION") or environ.get("AWS_DEFAULT_REGION") or _DEFAULT_REGION
+        given = self.environ
+        region = given.get("AWS_REGION") or given.get("AWS_DEFAULT_REGION") or _DEFAULT_REGION
         credentials = self._credentials(region)
-        endpoint = environ.get("AWS_ENDPOINT_URL_S3") or environ.get("AWS_ENDPOINT_URL", "")
+        endpoint = given.get("AWS_ENDPOINT_URL_S3") or given.get("AWS_ENDPOINT_URL", "")
         client: Any = {
             "allow_http": endpoint.startswith("http://"),
             "timeout": timedelta(seconds=_REQUEST_SECONDS),
         }
-        if environ.get("AWS_CA_BUNDLE"):
+        if given.get("AWS_CA_BUNDLE"):
             try:
-                client["root_certificate"] = Path(environ["AWS_CA_BUNDLE"]).read_bytes()
+                client["root_certificate"] = Path(given["AWS_CA_BUNDLE"]).read_bytes()
             except OSError as error:
                 raise StorageError(f"AWS_CA_BUNDLE cannot be read: {error.strerror}") from None
         settings: dict[str, Any] = {
@@ -361,10 +374,10 @@ class Bucket:
             return S3Store(self.bucket, client_options=client, retry_config=retries, **settings)
 
     def credential_variables(self) -> tuple[str, ...]:
-        """Return the names of the variables in use: those of access keys, or of a web identity.
+        """Return the names of the environment variables that supply the credentials.
 
-        Raises:
-            StorageError: neither pair is set, or the chosen pair is incomplete.
+        These are the static keys if either is set, and otherwise those of a web identity. Raises
+        ``StorageError`` if one of them is missing.
         """
         environ = self.environ
         needed = next((names for names in (_KEYS, VARIABLES) if any(map(environ.get, names))), None)
@@ -377,25 +390,27 @@ class Bucket:
         return needed
 
     def _credentials(self, region: str) -> dict[str, Any]:
-        """Return the S3 client's keyword arguments for access keys or a web identity provider.
+        """Return the ``S3Store`` arguments with static keys, or with a web identity provider.
 
-        Raises:
-            StorageError: neither is configured. obstore would then ask a cloud's metadata address.
+        Raises ``StorageError`` if neither is configured, because obstore would then ask a metadata
+        address.
         """
-        environ = self.environ
+        given = self.environ
         if self.credential_variables() is VARIABLES:
-            return {"credential_provider": WebIdentity(environ, region)}
+            return {"credential_provider": WebIdentity(given, region)}
         names = (*_KEYS, "AWS_SESSION_TOKEN")
-        return {
-            name.removeprefix("AWS_").lower(): environ[name] for name in names if environ.get(name)
-        }
+        return {name.removeprefix("AWS_").lower(): given[name] for name in names if given.get(name)}
 
     def _url(self, key: str) -> str:
-        """Return the ``s3://`` URL of a key in this bucket."""
+        """Return the ``s3://`` URL of ``key`` in this bucket."""
         return f"s3://{self.bucket}/{key}"
 
     def _translated(self, doing: str, *, may_be_missing: bool = False) -> _Translated:
-        """Return a context manager that raises S3 errors as "cannot <doing> <URL>: <reason>"."""
+        """Return a context manager that raises errors as ``StorageError``: "cannot <doing> <URL>:
+        ...".
+
+        With ``may_be_missing``, a ``FileNotFoundError`` passes through unchanged.
+        """
         what = f"cannot {doing} {self._url(self.key)}"
         return _Translated(what, self._client, may_be_missing=may_be_missing)
 
@@ -418,9 +433,10 @@ class _Translated:
         return None
 
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
-        """Raise an exception from the block as a one-line ``StorageError``.
+        """Raise the block's exception as a one-line ``StorageError`` without credentials.
 
-        A ``FileNotFoundError`` from the lookup in ``Bucket._size`` passes unchanged.
+        A ``StorageError`` passes through unchanged, as does a ``FileNotFoundError`` with
+        ``may_be_missing``.
         """
         if error is None or not isinstance(error, Exception) or isinstance(error, StorageError):
             return
@@ -451,15 +467,15 @@ def _reason(error: Exception) -> str:
     return f"{type(error).__name__}: {(line or [''])[0][:_REASON_CHARACTERS]}"
 
 
-def _bounded(backups: list[Stored]) -> list[Stored]:
+def _bounded(found: list[Stored]) -> list[Stored]:
     """Return the newest ``LISTED_MAX`` backups, oldest first."""
-    return sorted(backups, key=lambda backup: backup.modified)[-LISTED_MAX:]
+    return sorted(found, key=lambda each: each.modified)[-LISTED_MAX:]
 
 
 def _sweep(folder: Path) -> None:
-    """Delete temporary backup files older than a day, which killed commands have left.
+    """Delete the temporary backup files in ``folder`` that are older than ``LEFT_OVER_SECONDS``.
 
-    They would otherwise fill the disk.
+    Killed commands leave them behind, and they would fill the disk.
     """
     for temporary in folder.glob(f".*{SUFFIX}.????????"):
         with suppress(FileNotFoundError):
