@@ -21,7 +21,7 @@ MUTANTS = (
     Mutant(
         "quota-not-checked",
         "A new VM must fit in the quotas of its owner.",
-        (Edit(HOLDINGS, "check=check)", "check=False)"),),
+        (Edit(HOLDINGS, "check=check,", "check=False,"),),
         runs=CLOUD,
     ),
     Mutant(

@@ -111,7 +111,7 @@ MUTANTS = (
     Mutant(
         "lower-sequence-accepted",
         "A host rejects an order that arrives after a later one of its VM.",
-        (Edit(JOURNAL, 'one["sequence"] >= sequence', 'one["sequence"] == sequence'),),
+        (Edit(JOURNAL, 'entry["sequence"] >= sequence', 'entry["sequence"] == sequence'),),
         runs="recover-unreachable",
     ),
     Mutant(

@@ -36,7 +36,7 @@ MUTANTS = (
     Mutant(
         "rbd-rollback-unfinished",
         "An interrupted rollback is finished before a guest uses the disk.",
-        (Edit(_VOLUME, "await self._image.finish_revert(found)", "pass"),),
+        (Edit(_VOLUME, "await self._image.finish_revert(metadata)", "pass"),),
         runs=_AGENT.format("another_host_finishes_a_rollback_before_the_boot"),
     ),
     Mutant(

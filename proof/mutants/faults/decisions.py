@@ -28,8 +28,8 @@ MUTANTS = (
         (
             Edit(
                 CHANGES,
-                "            change, call = self._propose(",
-                "            await asyncio.sleep(0.01)\n            change, call = self._propose(",
+                "            change = self._propose(",
+                "            await asyncio.sleep(0.01)\n            change = self._propose(",
             ),
         ),
     ),

@@ -11,7 +11,13 @@ MUTANTS = (
     Mutant(
         "migration-target-not-booked",
         "A migrating VM has its CPUs booked on both hosts.",
-        (Edit(_PLACEMENTS, "if each.booking and", "if each.booking and each.role == 'home' and"),),
+        (
+            Edit(
+                _PLACEMENTS,
+                "if placement.booking and",
+                "if placement.booking and placement.role == 'home' and",
+            ),
+        ),
         runs="pinned-live-migrate:shared",
     ),
     Mutant(

@@ -124,8 +124,8 @@ MUTANTS = (
         (
             Edit(
                 "oned.resources.datastores.space",
-                "if found := target(call, datastore):",
-                'if found := target(call, datastore) or Target(SSH, "localhost"):',
+                "if host := target(call, datastore):",
+                'if host := target(call, datastore) or Target(SSH, "localhost"):',
             ),
         ),
         runs=CLOUD,

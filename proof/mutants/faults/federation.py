@@ -44,7 +44,7 @@ MUTANTS = (
     _mutant(
         "first-lost-write-not-reported",
         "Every write that the new master lacks is reported.",
-        *(_STATUS, "it.sequence > in_common and", "it.sequence > in_common + 1 and"),
+        *(_STATUS, "record.sequence > in_common and", "record.sequence > in_common + 1 and"),
     ),
     _mutant(
         "trimmed-lost-writes-not-reported",
@@ -79,7 +79,7 @@ MUTANTS = (
     _mutant(
         "restored-master-takes-no-rows",
         "A restored master takes the newer rows of its slaves.",
-        *(_SURVEYOR, "elif found.rows or found.newest != found.own:", "elif False:"),
+        *(_SURVEYOR, "elif survey.rows or survey.newest != survey.own:", "elif False:"),
     ),
     _mutant(
         "silent-slave-not-awaited",
@@ -112,7 +112,7 @@ MUTANTS = (
         "What a cut-off slave has revoked stays revoked.",
         (
             Edit("oned.federation.denials", "await self._send(sent)", "pass"),
-            Edit(_DENIALS, "if user is None or not each.is_due(user):", "if True:"),
+            Edit(_DENIALS, "if user is None or not denial.is_due(user):", "if True:"),
         ),
         runs=FEDERATION,
     ),
@@ -128,7 +128,7 @@ MUTANTS = (
             Edit("oned.model.accounts.denials", "in (ACCOUNT, ALL_TOKENS, ", "in (ALL_TOKENS, "),
             Edit(
                 "oned.resources.accounts.revocations",
-                "if user.admits(it) == before.admits(it) or",
+                "if user.admits(token) == before.admits(token) or",
                 "if True or",
             ),
         ),

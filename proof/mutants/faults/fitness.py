@@ -43,19 +43,19 @@ MUTANTS = (
         "all-impaired",
         "transfer-among-equals",
         "A zone whose servers are equally impaired keeps its leader.",
-        Edit(_CHOICE, "for it in these} < {", "for it in these} <= {"),
+        Edit(_CHOICE, "for finding in these} < {", "for finding in these} <= {"),
     ),
     _in(
         "brief-faults",
         "transfer-at-the-first-finding",
         "A fault of a second moves no leader.",
-        Edit(_CHOICE, " and now - since[it.server_id] >= SETTLE_SECONDS", ""),
+        Edit(_CHOICE, " and now - since[rival.server_id] >= SETTLE_SECONDS", ""),
     ),
     _in(
         "fittest-successor",
         "any-fitter-server-will-do",
         "An impaired leader hands over to the fittest server.",
-        Edit(_CHOICE, "(rank(it), it.troubled_at, it.server_id)", "it.server_id"),
+        Edit(_CHOICE, "(rank(rival), rival.troubled_at, rival.server_id)", "rival.server_id"),
     ),
     _in(
         "busy-leader",
@@ -73,7 +73,7 @@ MUTANTS = (
         "kept-leader",
         "kept-despite-everything",
         "A leader is kept only despite the impairments that the administrator has named.",
-        Edit(_CHOICE, "it.name not in despite and EVERYTHING not in despite", "not despite"),
+        Edit(_CHOICE, "finding.name not in despite and EVERYTHING not in despite", "not despite"),
     ),
     _in(
         "campaigns-last",
@@ -108,7 +108,7 @@ MUTANTS = (
         "staying-leader-loses-a-host",
         "fenced-on-the-leaders-word",
         "No host is powered off while another server reaches it.",
-        Edit("oned.fitness.hosts.reach", "if _is_alive(it)]:", "if False]:"),
+        Edit("oned.fitness.hosts.reach", "if _is_alive(answer)]:", "if False]:"),
         runs=CLOUD_FITNESS,
     ),
 )

@@ -20,7 +20,7 @@ MUTANTS = (
     Mutant(
         "group-lock-freed-by-silence",
         "A holder that is cut off from the zone keeps the lock.",
-        (Edit(_LEADER, "if found[it] is False]", "if not found[it]]"),),
+        (Edit(_LEADER, "if in_use[holder] is False]", "if not in_use[holder]]"),),
         runs="two-hosts:lvm-thick/source-cut-off",
     ),
     Mutant(
@@ -38,13 +38,13 @@ MUTANTS = (
     Mutant(
         "group-lock-outlasts-fencing",
         "The lock of a fenced host is free, so that its VMs can restart.",
-        (Edit(_TABLE, " and it.host not in off", ""),),
+        (Edit(_TABLE, " and holder.host not in off", ""),),
         runs="create:lvm-thick/host-fenced",
     ),
     Mutant(
         "group-lock-freed-before-fencing",
         "A holder keeps the lock until it is known to be off.",
-        (Edit(_TABLE, " if it.phase is fences.Phase.FENCED", ""),),
+        (Edit(_TABLE, " if fence.phase is fences.Phase.FENCED", ""),),
         runs=f"{_TEST}only_a_host_that_is_off_counts_as_fenced",
     ),
     Mutant(
@@ -82,8 +82,8 @@ MUTANTS = (
         (
             Edit(
                 _ALLOCATION,
-                "in handle.partials(found) if not",
-                "in handle.partials(found)[:0] if not",
+                "in handle.partials(listing) if not",
+                "in handle.partials(listing)[:0] if not",
             ),
         ),
         runs="create:lvm-thick/agent-killed",

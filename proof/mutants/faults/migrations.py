@@ -86,8 +86,8 @@ MUTANTS = (
         (
             Edit(
                 "oned.resources.vms.lifecycle.placements",
-                "in side if not each.is_stored}",
-                "in side if each.role == Role.HOME}",
+                "in side if not placement.is_stored}",
+                "in side if placement.role == Role.HOME}",
             ),
         ),
         runs="live-migrate",

@@ -22,7 +22,7 @@ MUTANTS = (
         "result-of-a-replaced-order-counts",
         "The result of an order that was replaced changes nothing.",
         (
-            Edit(ENGINE, ' if it.order["id"] == sent.order["id"]', ""),
+            Edit(ENGINE, ' if candidate.order["id"] == sent.order["id"]', ""),
             Edit(SENDER, 'self._tasks.cancel(("order", name))\n            self.', "self."),
             Edit(SENDER, 'start(("order", name)', 'start(("order", row.order["id"])'),
         ),
@@ -46,7 +46,7 @@ MUTANTS = (
         (
             Edit(
                 SENDER,
-                "progress.output, progress.is_unreachable = str(error), True",
+                "progress.output = str(error)\n                progress.is_unreachable = True",
                 'return Result(outcome="failed", message=str(error))',
             ),
         ),
@@ -134,8 +134,8 @@ MUTANTS = (
         "While an order is open, a report does not change its VM.",
         (
             Edit(MONITORING, "WATCHED = (", "WATCHED = (State.SHUTDOWN, "),
-            Edit(MONITORING, "if found.awaited:", "if False:"),
-            Edit(MONITORING, "elif found.state in _NOT_BOOTED:", "else:"),
+            Edit(MONITORING, "if current.awaited:", "if False:"),
+            Edit(MONITORING, "elif current.state in _NOT_BOOTED:", "else:"),
         ),
         runs="terminate/leader-killed",
     ),

@@ -12,12 +12,11 @@ MUTANTS = (
         (
             Edit(
                 WRITING,
-                "            after = self._save(after)\n"
-                "        self.state, self._unapplied = after, pending\n",
+                "            after = self._save(after)\n        self.state = after\n",
                 "            behind = self._save(after._replace(applied=before.applied))\n"
                 "        with self._transaction(sync=False):\n"
                 "            after = server_state.save(self._writer, behind, after)\n"
-                "        self.state, self._unapplied = after, pending\n",
+                "        self.state = after\n",
             ),
         ),
         defect="N4",
@@ -28,9 +27,9 @@ MUTANTS = (
         (
             Edit(
                 APPLYING,
-                "                execute(statement.sql, statement.parameters)\n",
+                "                execute(*statement)\n",
                 "                try:\n"
-                "                    execute(statement.sql, statement.parameters)\n"
+                "                    execute(*statement)\n"
                 "                except DriverError:\n"
                 "                    continue\n",
             ),

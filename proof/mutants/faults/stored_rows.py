@@ -55,7 +55,7 @@ MUTANTS = (
     Mutant(
         "placed-beside-a-retired-placement",
         "A VM returns to a host only after its earlier copy there is removed.",
-        (Edit(f"{_LIFECYCLE}.run", "if there and there.role == Role.RETIRED:", "if False:"),),
+        (Edit(f"{_LIFECYCLE}.run", "if existing and existing.role == Role.RETIRED:", "if False:"),),
         runs=f"{_OPERATIONS}_a_retired_placement_outlives_its_vm_until_it_is_recovered",
     ),
     Mutant(
