@@ -18,7 +18,6 @@ OWN = (
 EXCEPTIONS = {
     ("oned/agent/formats/mount_table.py", "ceph"): "a kernel's name for a network file system",
     ("oned/agent/formats/mount_table.py", "ceph-fuse"): "the same",
-    ("onezone_operator/kube/client.py", "pooled"): "of HTTP connections",
 }
 
 WORDS = re.compile(
@@ -32,6 +31,17 @@ def sources():
             name = str(path.relative_to(root.parent))
             if not name.startswith(OWN) and not re.search(r"/compat[/.]", name):
                 yield name, path.read_text()
+
+
+def words_in_code(text):
+    """Return the ``WORDS`` outside of docstrings and comments, where Ceph may be an example."""
+    if not WORDS.search(text):
+        return []
+    tree = ast.parse(text)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+            node.value.value = ""
+    return WORDS.findall(ast.unparse(tree))
 
 
 def disguises(text):
@@ -49,7 +59,7 @@ def disguises(text):
 
 
 def test_only_its_own_folders_name_ceph():
-    found = {(name, it.lower()) for name, text in sources() for it in WORDS.findall(text)}
+    found = {(name, it.lower()) for name, text in sources() for it in words_in_code(text)}
     assert found == EXCEPTIONS.keys()
 
 
