@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from urllib.parse import urlsplit
 
 from oned.config import Environment
@@ -160,7 +161,8 @@ def _api_host(member: Member) -> str:
     return urlsplit(member.endpoint).hostname or ""
 
 
-def _names(member: Member) -> set[str]:
+@lru_cache(maxsize=32)
+def _names(member: Member) -> frozenset[str]:
     """Return the DNS names in a member's endpoints."""
     hosts = (_api_host(member), urlsplit(f"//{member.peer_endpoint}").hostname)
-    return {host for host in hosts if host and not is_address(host)}
+    return frozenset(host for host in hosts if host and not is_address(host))
