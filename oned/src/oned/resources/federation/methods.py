@@ -160,7 +160,8 @@ def _expel(call: Call, zone_id: int) -> int:
 def _promote(call: Call, force: bool) -> int:
     """Request the master's role for this zone, or take it with ``force``. Return the zone's ID.
 
-    Nothing changes if the zone is the master already.
+    Nothing changes if the zone is the master already. Raises ``Failure`` if the zone cannot be
+    promoted, or another copy of it has replaced its key.
     """
     keys.require_unreplaced(call)
     if call.membership.role is not Role.MASTER:  # The call may be a repetition.

@@ -119,14 +119,16 @@ def hand_over(call: Call, epoch: Epoch, zone_id: int, cursor: Position | None) -
 def observe(call: Call, heard: Epoch) -> None:
     """Switch to an epoch that another zone has reported, if it outranks this zone's.
 
-    An epoch whose master was expelled never wins, whatever its rank. If the reported epoch names
-    this zone as the master, a master begins a new branch above it. A slave accepts the handover if
-    it has every record, hands the role back if its snapshot is incomplete, and otherwise becomes a
-    recovering master.
+    A master also yields to another epoch of equal rank and level. An epoch whose master was
+    expelled never wins, whatever its rank.
+
+    If the reported epoch names this zone as the master, a master begins a new branch above it. A
+    slave accepts a handover if it has every record, and hands the role back if its snapshot is
+    incomplete and the former master is still trusted. Otherwise it becomes a recovering master.
 
     Raises:
-        Failure: the epoch belongs to another federation, needs a higher level, or names a master
-            whose member row was cleared.
+        Failure: the epoch belongs to another federation or needs a higher level, or a new branch
+            cannot begin. Also if it is below level 2, and its master's member row was cleared.
     """
     own = call.membership
     known = call.membership.epoch

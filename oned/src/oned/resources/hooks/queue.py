@@ -92,7 +92,8 @@ def triggered(
 
     Hooks are triggered by the entry's state changes, and by its API ``call``. Without a ``call``,
     the calls in ``copied`` count, whose changes the entry copies from a federation's master. A job
-    whose arguments are too long is marked as oversized, and will fail.
+    whose arguments are too long, alone or together with those of the entry's earlier jobs, is
+    marked as oversized, and will fail.
     """
     room = ENTRY_MAX
     encoded = cache(lambda text: b64encode(text.encode()).decode())

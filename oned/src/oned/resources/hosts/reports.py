@@ -136,8 +136,8 @@ def _orphans(call: Call, directories: list[str], vm_ids: set[str]) -> list[str]:
 def _list_strays(call: Call, host: Host, report: Report) -> None:
     """Set ZOMBIES, WILDS and ORPHANS, and their totals, in the host's template.
 
-    They name the domains and directories that belong to no VM of this host. Those are never
-    deleted.
+    They name the domains and directories that belong to no VM of this host, except directories of
+    backup datastores. This deletes none of them.
     """
     ids = {str(oid) for oid in host.vms}
     domains = sorted(set(report["domains"] or ()) - {f"one-{oid}" for oid in ids})

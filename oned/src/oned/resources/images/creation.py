@@ -141,7 +141,8 @@ def clone(
     By default, the clone is in the original's datastore.
 
     Raises:
-        Failure: rights, name, quota, space or the image's state forbid it.
+        Failure: rights, name, quota or space forbid it; the image has snapshots, or the wrong type
+            or state; or a datastore is unsuitable or has no host.
     """
     call = draft.call
     original = draft.edit(Image, oid)
@@ -363,9 +364,10 @@ def _check_upload(image: Image) -> None:
 
 
 def _check_import(image: Image, *, is_app: bool) -> None:
-    """Refuse a PATH that is no absolute path or supported URL, or that comes with a SOURCE.
+    """Refuse a PATH that is no absolute path or HTTP(S) URL, or that comes with a SOURCE.
 
-    SAFE_DIRS is checked by the host, since only the host can resolve links.
+    With ``is_app``, a URL may have any scheme. SAFE_DIRS is checked by the host, since only the
+    host can resolve links.
     """
     if image.source:
         raise internal_error("PATH and SOURCE cannot be both set.", attribute="SOURCE")

@@ -38,7 +38,9 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     The copy also has the items that come from the image and its datastore.
 
     Raises:
-        Failure: there is no such image, the caller may not use it, or its state or size forbid it.
+        Failure: there is no such image, the caller may not use it, or its type, state or size
+            forbid it; its datastore has no space for a clone; or, after a restore, an unknown VM
+            may be using the persistent image.
     """
     call = draft.call
     image = draft.edit(Image, references.find_id(call, Image.KIND, disk, vm.uid))
@@ -178,7 +180,8 @@ def _datastore_keys(datastore: Datastore) -> dict[str, str]:
 def release(draft: Draft, image_id: int, vm_id: int, *, damaged: bool = False) -> None:
     """Record that a VM no longer uses an image, and update the image's state.
 
-    ``damaged`` says that the disk was not copied back, which puts a persistent image in ERROR.
+    ``damaged`` says that the disk was not copied back. That puts an OS or DATABLOCK image in ERROR,
+    if it was in USED_PERS.
     """
     image = draft.edit(Image, image_id)
     image.vms.discard(vm_id)

@@ -116,8 +116,9 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
     that is unfinished or not yet reconciled after a restore of the zone.
 
     Raises:
-        Failure: the caller lacks the right, or the image is in use; or, without ``force``, it is
-            locked or an unreconciled backup. The draft is unchanged then.
+        Failure: the caller lacks the right, the image is or may be in use, or no host can do the
+            work; or, without ``force``, it is an unreconciled backup, or is locked and not waiting
+            for an upload. The draft is unchanged then.
     """
     call = draft.call
     stored = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)

@@ -57,7 +57,9 @@ def callers_zone(call: Call) -> int:
 
 
 def require_own(call: Call, market: Marketplace) -> None:
-    """Refuse a marketplace that belongs to another federated zone than the client has called."""
+    """In a federation, refuse a marketplace unless it belongs to the zone that the client
+    called.
+    """
     if call.membership.epoch and market.zone_id != callers_zone(call):
         raise action_error(
             f"Marketplace {market.oid} belongs to zone {market.zone_id}, and takes new apps only"

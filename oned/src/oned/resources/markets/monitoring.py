@@ -49,7 +49,10 @@ def bucket_space(market: Marketplace, used_mb: int) -> Space:
 def record(
     call: Call, asked: Marketplace, space: Space | None, error: str, skipped: Sequence[str] = ()
 ) -> None:
-    """Store a poll's space, error and skipped apps in the marketplace, if they have changed."""
+    """Store a poll's space, error and skipped apps in the marketplace, if they have changed.
+
+    Does nothing if the marketplace ``asked`` has since been deleted, disabled or reconfigured.
+    """
     if (market := _unchanged(call, asked)) is None:
         return
     before = market.body()
@@ -98,7 +101,8 @@ def import_ids(call: Call, oids: Sequence[int]) -> dict[int, str]:
 def take(call: Call, asked: Marketplace, listed: Listed) -> None:
     """Insert the site's new apps, and update those with a new version or file.
 
-    Apps whose name is taken, or that exceed the limit, are skipped: see ``left_out``.
+    New apps whose name is taken, or that exceed the limit, are skipped: see ``left_out``. Does
+    nothing if the marketplace ``asked`` has since been deleted, disabled or reconfigured.
     """
     if (market := _unchanged(call, asked)) is None:
         return

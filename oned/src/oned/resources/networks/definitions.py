@@ -82,9 +82,10 @@ def add(call: Call, network: Network, vector: Vector) -> None:
 def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
     """Replace the attributes and size of the range ``found`` by those in ``vector``.
 
-    Restricted attributes that the caller may not change are kept. A change of TYPE, SHARED or the
-    first address is ignored with a warning. For a reservation it is refused, and so is a new SIZE.
-    The calling code must check that the existing leases still fit.
+    Attributes that are restricted for the caller are kept if omitted, and a change to one is
+    refused. A change of TYPE, SHARED or the first address is ignored with a warning. For a
+    reservation it is refused, and so is a change of SIZE, prefixes or ports. The calling code must
+    check that the existing leases still fit.
     """
     fixed = (*_FIXED, *attributes.ADDRESSING, PARENT) if network.is_reservation else _FIXED
     wanted = _DEFINITION.canonical({key: vector[key] for key in fixed if key in vector})

@@ -45,7 +45,8 @@ def take(
     A gateway's address comes after all others, unless the NIC is a virtual router's.
 
     Raises:
-        Failure: no such address is free.
+        Failure: the address is malformed, no such address is free, a limit on leases or on the
+            search is exceeded, or a restored zone still waits for the reports of its hosts.
     """
     _require_known(draft, network)
     if not draft.call.has(Level.OPERATIONS):

@@ -52,7 +52,8 @@ class _Gain(NamedTuple):
 def check(call: Call, network: Network, _before: object = None) -> None:
     """Refuse a tenant's new addresses if another network on the same bridge has them.
 
-    Also refuses link-local addresses, and more than ``RANGES_EACH`` ranges of one user on a bridge.
+    Ranges in different VLANs of an Open vSwitch bridge may overlap. Also refuses link-local IPv6
+    addresses, and more than ``RANGES_EACH`` ranges of one user on a bridge.
     """
     if call.caller.is_admin:
         return
@@ -123,7 +124,8 @@ def _compare(
 ) -> Steps[int]:
     """Refuse new addresses (``gains``) that overlap one of the networks ``others`` on a bridge.
 
-    Returns how many ranges user ``uid`` has on the bridge in those networks.
+    Ranges in different VLANs do not overlap. Returns how many ranges user ``uid`` has on the bridge
+    in those networks, not counting reservations.
     """
     index = _Index(gains)
     count = 0

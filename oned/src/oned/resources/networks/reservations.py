@@ -127,12 +127,11 @@ def _extend(
 
 
 def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tuple[Range, range]]:
-    """Return (address range, span of positions in it) pairs in which to search for ``size``
-    addresses.
+    """Return (address range, span of its indexes) pairs in which to search for ``size`` addresses.
 
-    ``wanted`` may limit the search to one range (AR_ID), and to a first address. Without an
-    address, spans that contain a gateway come last. Refuses an unknown or shared AR_ID, and an
-    address without AR_ID or outside that range.
+    ``wanted`` may limit the search to one range (AR_ID), and to a first address. Without AR_ID,
+    ranges with DRAINING = YES are left out. Without an address, spans that contain a gateway come
+    last. Refuses an unknown or shared AR_ID, and an address without AR_ID or outside that range.
     """
     among = [part for part in parent.ranges if not part.is_draining]
     if "AR_ID" in wanted:
@@ -200,11 +199,12 @@ def link_attributes(values: checks.Values) -> dict[str, str]:
 
 
 def check_link(call: Call, network: Network) -> None:
-    """Refuse changes that would separate a reservation from its parent's bridge or VLAN.
+    """Check changes to the link settings of a reservation, or of a network with reservations.
 
     If ``network`` is a reservation, only administrators may change its bridge, VLAN, MTU or limits.
-    If it has reservations, nobody may change its VLAN or device settings, and other changes that
-    the reservations do not follow add a warning to the call and the template.
+    If it has reservations, a change of its VLAN or device settings is refused. Other link or filter
+    changes that the reservations do not follow, such as a new bridge, add a warning to the call and
+    the template.
     """
     _check_parent(call, network)
     if not network.is_reservation or call.caller.is_admin:

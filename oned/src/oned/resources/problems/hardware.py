@@ -54,7 +54,7 @@ def judge(hosts: Collection[HostFacts], stores: Collection[Datastore]) -> Iterat
 def _of_host(host: HostFacts, *, uses_disk: bool) -> Iterator[Affected]:
     """Yield a problem if a host is in ERROR, is offline with VMs, or is short of disk space.
 
-    The disk counts only with ``uses_disk``.
+    The disk counts only for a MONITORED host, and with ``uses_disk``.
     """
     if host.state == ERROR:
         yield Affected(problems.HOST_DOWN, "host", host.oid, "is out of service", host.error)

@@ -61,7 +61,10 @@ def grant(call: Call, group: str, holder: Holder) -> None:
 
 
 def release(call: Call, group: str, finished: Collection[Holder]) -> None:
-    """Remove the ``finished`` holders, and all fenced hosts, from a volume group's lock."""
+    """Remove the ``finished`` holders, and all FENCED hosts, from a volume group's lock.
+
+    A FENCED host is known to be off. One that is only blocklisted keeps the lock.
+    """
     fenced = (fences.parse(row.body) for row in fences.FENCES.find(call.reader))
     off = {fence.hostname for fence in fenced if fence.phase is fences.Phase.FENCED}
     before = holders(call, group)

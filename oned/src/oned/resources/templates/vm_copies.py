@@ -181,7 +181,7 @@ def _restore_variables(draft: Draft, vm: Vm, template: Template, written: Templa
     """Put variables such as ``$NAME`` back into the CONTEXT of ``template``.
 
     An item's text is taken from the original template, ``written``, if it still expands to the VM's
-    value.
+    value. FILES_DS is left as it is.
     """
     clear = replace(vm, spec=vm.spec.copy(), template=vm.template.copy())
     written = written.copy()

@@ -248,8 +248,9 @@ def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
 def _vouched_by_app(call: Call, oid: int, new: Template) -> Template:
     """Return the VM template of app ``oid``, whose privileged values ``new`` may then have too.
 
-    Returns an empty template unless an administrator wrote the app, and it is in an http or s3
-    marketplace. Refuses if ``new`` has privileged values from an untrusted app.
+    Returns an empty template if no administrator wrote the app, or if it is not in an http or s3
+    marketplace. Refuses if the caller may not use the app, or ``new`` has privileged values from an
+    untrusted app.
     """
     app = call.load_authorized(App, oid, Right.USE)
     text = app_texts.vm_template(app)

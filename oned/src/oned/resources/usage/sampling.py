@@ -28,7 +28,8 @@ WHERE oid IN (SELECT value FROM json_each(?)) AND state = ? AND coalesce(host_id
 def take(call: Call, host: Host, report: Report) -> list[Sample]:
     """Return samples for a host and its active VMs; none if the report has no usage data.
 
-    VMs that are only migrating to the host are left out. No VM's body is read.
+    VMs that are only migrating to the host, or that a real host does not report, are left out. The
+    usage of a dummy host's VMs is simulated. No VM's body is read.
     """
     if (usage := report.get("usage")) is None:
         return []

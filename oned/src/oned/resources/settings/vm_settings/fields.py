@@ -53,7 +53,10 @@ class _CpuModel(Type[str]):
     """A CPU model of libvirt. Only the family is checked: its variants depend on the host."""
 
     def parse(self, text: str) -> str:
-        """Return a libvirt CPU mode, or a model name with its known family spelled canonically."""
+        """Return a libvirt CPU mode, or a model name with its family spelled canonically.
+
+        Raises ``BadValue`` for a malformed name or an unknown family.
+        """
         if mode := CPU_MODES.read(text, ""):
             return mode
         family, hyphen, variant = _CPU_NAME.parse(text).partition("-")

@@ -200,8 +200,8 @@ def _boot(vm: Vm) -> list[str]:
 def is_system(call: Call, vm: Vm, disk: Mapping[str, str]) -> bool:
     """Return True if the disk's image is of type OS.
 
-    If the image has been deleted, return True for the VM's first disk that has an image and is no
-    CD-ROM.
+    If the image has been deleted, return True only if the disk has the lowest TARGET letter among
+    the VM's disks that have an image and are no CD-ROM.
     """
     if "IMAGE_ID" not in disk:
         return False
