@@ -178,7 +178,7 @@ class System(Protocol):
         """Continue a domain that is halted in this state."""
 
     async def domains_version(self) -> int | None:
-        """Return a number that changes when the active domains do, or None if there is none.
+        """Return a number that changes when a domain starts or stops, or None if it is unavailable.
 
         Reading it is cheaper than listing the domains.
         """

@@ -168,7 +168,11 @@ class Auditor:
         await self._changes.decide(store_notes, batch)
 
     async def trim(self) -> None:
-        """On the leader, delete logged records that exceed the limits on age or number."""
+        """On the leader, delete logged records that exceed the limits on age or number.
+
+        Does nothing while the zone is disabled or read-only, or before ``log_changes`` has run in
+        this term.
+        """
         services = self._services
         term = self._database.term
         may_write = self._database.leads() and not (services.zone_disabled or services.is_read_only)

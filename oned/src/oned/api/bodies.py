@@ -66,8 +66,8 @@ class Bodies:
         """Authenticate a long request, read the rest of its body, and yield the complete body.
 
         ``start`` is the part that was already read, which must contain the credentials. Until the
-        block ends, the body's size is charged to the memory budget of ``work.payer``, the calling
-        user.
+        block ends, the request's Content-Length, or ``self.most`` if it has none, is charged to the
+        memory budget of ``work.payer``, the calling user.
 
         Raises:
             Refused: the caller could not be authenticated.

@@ -270,7 +270,10 @@ def _with_headers(body: bytes, response: aiohttp.ClientResponse) -> bytes:
 
 
 def _with_unstated_kind(body: bytes) -> bytes:
-    """Return an older leader's failure response, annotated with the kind that its text implies."""
+    """Return an older leader's failure response, annotated with the kind that its text implies.
+
+    An XML-RPC fault counts as ``REFUSED``, and a malformed response as ``UNKNOWN``.
+    """
     try:
         _, text, code, *_ = cast("Any", xmlrpc.client.loads(body)[0][0])
     except xmlrpc.client.Fault:

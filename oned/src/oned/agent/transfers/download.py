@@ -95,7 +95,8 @@ class _Source:
     def open(self, *, is_read_whole: bool) -> Iterator[Entry]:
         """Open the source, and yield the unpacked disk.
 
-        With ``is_read_whole``, the rest of the archive or download is read and verified on exit.
+        With ``is_read_whole``, the rest of the archive or download is read and verified on exit,
+        unless the block raises.
         """
         read = self._read_file if self.is_file else self._read_url
         with closing(read()) as disks:

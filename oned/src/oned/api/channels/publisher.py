@@ -143,7 +143,10 @@ class Publisher:
         return await asyncio.start_server(self._accept, sock=listening, limit=zmtp.FRAME_BYTES_MAX)
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Add a new connection to the budget as a subscriber, and start its task."""
+        """Add a new connection to the budget as a subscriber, and start its task.
+
+        If the client has already disconnected, the connection is only aborted.
+        """
         if not (peer := writer.get_extra_info("peername")):  # The client has disconnected.
             writer.transport.abort()
             return

@@ -244,7 +244,7 @@ class Authenticator:
     async def slow_down(self, session: str, reader: Reader, address: str) -> None:
         """Delay a password check if logins for many different users have failed from ``address``.
 
-        Await this before ``caller``. Tokens, and passwords that have already worked from the
+        Await this before ``caller``. Tokens, and passwords that have recently worked from the
         address, are not delayed. If too many logins are waiting, each name still gets one immediate
         attempt, so that filling the queue locks nobody out.
 
@@ -351,7 +351,9 @@ class Authenticator:
         return keyed.digest()
 
     def _throttle_keys(self, session: str, address: str) -> tuple[bytes, bytes]:
-        """Return keyed hashes of the user name and of the session, each with the address."""
+        """Return keyed hashes of the user name and of the session, each with the address's
+        network.
+        """
         name = session.partition(":")[0]
         if name not in self._users:  # all spellings of an LDAP name share one count
             name = account_name(name) or name

@@ -126,11 +126,11 @@ async def release(handle: VolumeHandle, group: Group, found: Found, volumes: Ite
 
 
 async def require_unused(handle: VolumeHandle, found: Found) -> Found:
-    """Wait up to ten seconds until nothing on this host has the volume open, and return the latest
-    listing.
+    """Wait about ten seconds at most for the volume to be closed on this host, and return the
+    latest listing.
 
     The volume's stand-in, if any, is removed. Raises ``Failed`` if the volume stays open, or if
-    another host holds it.
+    another host holds it. Does nothing if ``found`` lacks the volume.
     """
     deadline = clock() + _CLOSE_SECONDS
     while volume := found.get(handle.name):

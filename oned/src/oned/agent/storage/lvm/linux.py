@@ -372,8 +372,8 @@ def facet() -> Groups:
 def _metadata_mb(size_mb: int) -> int:
     """Return the metadata size for a thin pool of ``size_mb``.
 
-    It is twice LVM's own estimate of 64 bytes for each block, rounded up to a power of two, within
-    fixed limits.
+    It is the smallest power of two that exceeds twice LVM's own estimate of 64 bytes for each
+    block, within fixed limits.
     """
     return min(max(1 << (size_mb // 512).bit_length(), _METADATA_MB_MIN), _METADATA_MB_MAX)
 

@@ -45,11 +45,11 @@ class LvmVolume(Volume):
         self._scratch = f"{machine['directory']}.{disk['name']}" if self._is_stored else self._link
 
     async def create(self) -> None:
-        """Create the volume, empty or from its image, and then take it over, activate it and link
-        it.
+        """Create the volume, empty or from its image; then take it over, activate it and link it.
 
         Nothing is created if the VM has the volume already, or uses the image in place. Another
-        owner's volume of that name is first renamed to ``*.aside-*``.
+        owner's volume of that name is first renamed to ``*.aside-*``. If that volume is in use, or
+        this zone did not create it, ``Failed`` is raised instead.
         """
         handle = self._handle
         disk = self._disk
@@ -78,8 +78,8 @@ class LvmVolume(Volume):
         """Free the disk's name, if an earlier disk with this ID has left a volume there.
 
         The old volume and its snapshots are deleted if this VM has used it since the zone's last
-        restore, and otherwise renamed to ``*.aside-*``. An image that is used in place is left
-        alone.
+        restore, and otherwise renamed to ``*.aside-*``. Raises ``Failed`` if it is in use, or this
+        zone did not create it. An image that is used in place is left alone.
         """
         handle = self._handle
         if self._is_link or not (volume := handle.current(listing := await handle.read())):
@@ -96,8 +96,8 @@ class LvmVolume(Volume):
     async def delete(self) -> None:
         """Delete the volume with its snapshots and its link, and its pool if that is then empty.
 
-        Snapshots that the zone's database lacks are renamed and kept. An image that is used in
-        place is only deactivated and unlinked.
+        Snapshots that the zone's database lacks are renamed and kept. Another owner's volume stays.
+        For an image that is used in place, this only calls ``deactivate``.
         """
         if not self._is_link:
             await allocation.delete(self._handle, self._disk["name"])

@@ -59,7 +59,9 @@ def _vhdx_size(stream: Lookahead) -> int:
     """Return a VHDX's virtual size in bytes, or 0 if it has a parent."""
 
     def read(size: int, offset: int) -> bytes:
-        """Peek at ``size`` bytes at ``offset``. Return no bytes beyond the limit for headers."""
+        """Peek at ``size`` bytes at ``offset``, or return b"" if that is not below
+        ``_HEADERS_MAX``.
+        """
         return stream.peek(size, offset) if offset < _HEADERS_MAX else b""
 
     regions = dict(struct.iter_unpack("<16sQ8x", read(BLOCK, _VHDX_REGIONS)[16:-16]))

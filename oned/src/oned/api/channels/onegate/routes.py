@@ -75,8 +75,8 @@ class Routes:
     async def _serve(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
         """Authenticate the guest, charge ``work`` to the VM's owner, and run the request.
 
-        Errors propagate. A forbidden request or a refused update is first recorded in the audit
-        trail.
+        Errors propagate. A request that is forbidden (403) or an invalid update is first recorded
+        in the audit trail, and a ``Failure`` is passed to ``Audit.refusal``.
         """
         services = self._services
         vm, owner = self._authenticate(request, work.address)

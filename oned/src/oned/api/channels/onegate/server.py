@@ -73,7 +73,11 @@ class OneGate:
             self._runner = None
 
     async def _handle(self, http: web.BaseRequest) -> web.Response:
-        """Read and answer a guest's HTTP request, protecting its connection from eviction."""
+        """Read and answer a guest's HTTP request.
+
+        The connection is protected from eviction while the reply is computed, but not while the
+        body is read.
+        """
         request = _parse(http, await read_short(http, BODY_MAX))
         address = self._services.clients.address(http)
         assert self._listener is not None
