@@ -150,8 +150,11 @@ class ApiServer:
     async def start(self) -> None:
         """Start listening on the API port, and on the shared and OneGate ports if configured.
 
+        A server that was removed from its zone does not open the shared port.
+
         Raises:
-            OSError: an address cannot be bound.
+            OSError: the API port or the shared port cannot be bound. For OneGate's port, that is
+                only logged.
         """
         limits = self._config.xmlrpc
         tls = self._config.api_tls

@@ -83,12 +83,13 @@ class Services(TransactionServices):
     def caller(self, session: str, address: str, *, via: str = "api") -> Caller | None:
         """Authenticate a session against this server's tables. Return the caller, or None if wrong.
 
-        A failure is recorded in the audit trail, with ``via`` as the interface that was used.
+        A refused login is recorded in the audit trail, with ``via`` as the interface that was used.
 
         Raises:
             NeedsToken: the password is right, but the user needs a second factor. If ``via`` is
                 "console", the caller is returned instead.
             TooManyGuesses: the login is throttled.
+            NoUsers: this server has no copy of the users yet. This is not recorded.
         """
         database = self.database
         version = database.table_version(*LOGIN_TABLES)

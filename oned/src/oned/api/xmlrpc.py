@@ -245,10 +245,10 @@ def _parameters(element: etree._Element, limits: Limits) -> tuple[Value, ...]:
 
 
 def _value(element: etree._Element, limits: Limits, *, nested: bool = False) -> Value:
-    """Decode a ``value`` element, or raise ``Fault`` if it is invalid.
+    """Decode a ``value`` element, or raise ``Fault`` if it is invalid or of an unknown type.
 
-    Types that the API does not use become ``Unsupported``, and so does an array that is ``nested``
-    in another.
+    XML-RPC types that the API does not use become ``Unsupported``, and so does an array that is
+    ``nested`` in another.
     """
     if not len(element):
         return _string(element, limits)

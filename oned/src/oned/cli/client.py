@@ -220,7 +220,8 @@ class Client:
         file that the backup must include: the server waits for that file to arrive.
 
         Raises:
-            ClientError: the server refused, or the download is incomplete.
+            ClientError: the server is unreachable or refused, the download is incomplete, or
+                ``path`` cannot be written.
         """
         token = base64.b64encode(self.session.encode()).decode()
         digest = hashlib.sha256()
@@ -495,8 +496,10 @@ def _tls(environ: Mapping[str, str]) -> ssl.SSLContext | None:
 def load_authorities(context: ssl.SSLContext, directory: Path) -> None:
     """Trust the certificates in a directory's files, whatever the files are called.
 
+    Files beyond ``CERTIFICATES_MAX``, and those larger than ``CERTIFICATE_BYTES``, are skipped.
+
     Raises:
-        ClientError: the directory cannot be read.
+        ClientError: the directory or one of its files cannot be read.
     """
     try:
         texts = _read_files(directory)
@@ -509,7 +512,7 @@ def load_authorities(context: ssl.SSLContext, directory: Path) -> None:
 
 
 def _read_files(directory: Path) -> list[bytes]:
-    """Return the contents of a directory's certificate files, and retry if one vanishes.
+    """Return the contents of a directory's files, and retry if one vanishes.
 
     Files beyond the limits of number and size are skipped. Files are replaced by renaming, or on
     Kubernetes by changing a link. In both cases, a listed name may be gone by the time it is read.

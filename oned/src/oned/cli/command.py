@@ -232,7 +232,11 @@ def exit_code(
     *,
     failure: int = EXIT_ERROR,
 ) -> int:
-    """Run a program and return its exit code. Expected errors are printed, and give ``failure``."""
+    """Run a program and return its exit code.
+
+    An expected error gives ``failure``, and is printed unless it is an abort or a broken pipe. With
+    ONE_DEBUG, I/O and encoding errors are raised instead.
+    """
     prepare_streams()
     try:
         result = command.main(arguments, prog_name=program, standalone_mode=False)

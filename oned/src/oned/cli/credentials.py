@@ -32,7 +32,7 @@ def find_session(
         password: see ``user``.
 
     Raises:
-        CredentialsError: no file exists, or it holds no ``user:password``.
+        CredentialsError: no file exists, or the first one is unreadable or lacks ``user:password``.
     """
     if user is not None:
         return f"{user}:{password or ''}"

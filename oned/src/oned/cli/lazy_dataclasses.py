@@ -22,7 +22,10 @@ _IS_SUPPORTED = sys.version_info < (3, 13)
 
 @contextmanager
 def compiled_on_first_use() -> Iterator[None]:
-    """Defer compiling the methods of the dataclasses that are defined within this block."""
+    """Defer compiling the methods of the dataclasses that are defined within this block.
+
+    Does nothing on a Python version for which this is not supported.
+    """
     if not _IS_SUPPORTED:
         yield
         return

@@ -351,8 +351,8 @@ class Authenticator:
         return keyed.digest()
 
     def _throttle_keys(self, session: str, address: str) -> tuple[bytes, bytes]:
-        """Return keyed hashes of the user name and of the session, each with the address's
-        network.
+        """Return keyed hashes of the user name and of the session, each with the address (its
+        /64 for IPv6).
         """
         name = session.partition(":")[0]
         if name not in self._users:  # all spellings of an LDAP name share one count

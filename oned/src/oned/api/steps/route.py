@@ -37,12 +37,13 @@ class Routing:
     async def route(self, request: Request, caller: Caller, tables: Tables) -> bytes | None:
         """Forward the call and return the leader's response, or return None if it is to run here.
 
-        A follower forwards methods that only the leader may run. It also forwards reads if
-        ``tables`` says that its database is outdated, but serves them itself if that fails and they
-        need not be linearizable.
+        A follower forwards methods that only the leader may run. A read that must be linearizable
+        is forwarded unless ``tables`` is ``LEADING`` or ``CURRENT``. Any other read is forwarded
+        only if ``tables`` is ``BEHIND``, and runs here if that fails.
 
         Raises:
-            Failure: the call needs a leader, and there is none or it does not answer.
+            Failure: the call needs a leader, and there is none or it does not answer, or too many
+                of the user's calls wait for it.
         """
         is_for_leader = request.method.where is Where.LEADER
         if tables is Tables.LEADING or (tables is Tables.CURRENT and not is_for_leader):

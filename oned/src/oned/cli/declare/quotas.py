@@ -52,7 +52,7 @@ def _megabytes(amount: str) -> str:
 def _limit(quota: _Element, name: str) -> str:
     """Return the limit ``name``, such as "CPU", of a quota element, or else the default limit.
 
-    "-2" means unlimited, and is also returned if there is no default.
+    "-2" means unlimited. It is also returned if there is neither a limit nor a default.
     """
     limit = quota.findtext(name) or _DEFAULT
     if limit != _DEFAULT:

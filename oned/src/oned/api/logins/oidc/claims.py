@@ -76,8 +76,8 @@ def verify(
 def _signed_claims(token: str, keys: list[Claims]) -> Claims:
     """Return the token's claims if one of ``keys`` verifies it, or else raise ``Rejected``.
 
-    Each key is tried, since a provider need not name its keys, and may have some of unsupported
-    types.
+    The first ``KEYS_MAX`` keys are tried in turn, since a provider need not name its keys, and may
+    have some of unsupported types.
     """
     registry = jws.JWSRegistry(algorithms=ALGORITHMS, strict_check_header=False)
     for key in keys[:KEYS_MAX]:

@@ -123,11 +123,13 @@ class Provider:
     async def redeem(self, code: str, challenge: Challenge) -> Claims:
         """Exchange an authorization code for the user's verified claims.
 
-        If the ID token lacks the name or the groups, they are requested from the userinfo endpoint.
+        If the ID token lacks the name or the groups, they are requested from the userinfo endpoint,
+        if the provider has one.
 
         Raises:
-            Rejected: the code, the ID token or the userinfo is invalid.
-            Unavailable: a request to the provider failed.
+            Rejected: the code or the ID token is invalid, or the userinfo is about another user.
+            Unavailable: a request to the provider failed, its answer is malformed, or the secret or
+                CA file cannot be read.
         """
         setup = await self._setup()
         settings = self._settings
