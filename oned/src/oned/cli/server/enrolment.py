@@ -107,8 +107,9 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
 def setup(config: Config, environment: Environment, authority: Path) -> None:
     """Create a first server's missing credentials, certificates and database.
 
-    On any server, this also corrects the owner of the credentials, renews outdated certificates,
-    and updates the files for sealed (encrypted) backups.
+    On any server, this also corrects the owner of the credentials. It then tries to renew outdated
+    certificates and to update the files for sealed (encrypted) backups, and only warns if either
+    fails.
     """
     private.give_back_credentials(environment.var)
     if not environment.is_located:

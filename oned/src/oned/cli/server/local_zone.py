@@ -333,7 +333,7 @@ class LocalZone:
                 time.sleep(POLL_SECONDS)
 
     def wait_until_voter(self, name: str) -> None:
-        """Wait until the server ``name`` is a voter and follows a leader, and record its ID.
+        """Wait until the server ``name`` is a voter, and either leads or follows. Record its ID.
 
         Raises:
             ServerFailed: a server's process ended, or the time is up.

@@ -134,7 +134,7 @@ _SAME = "The configuration is the same on both servers."
 def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
     """Copy the SSH key, known_hosts and config from ``server``, and return how many differed.
 
-    These are the files with which oned logs in to hosts.
+    These are the files with which oned logs in to hosts. ``dry_run`` only prints which differ.
     """
     from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
     from oned.net.pki import ssh  # noqa: PLC0415

@@ -86,7 +86,10 @@ class Change:
     new: File
 
     def difference(self) -> Iterator[str]:
-        """Yield a unified diff, with the values of passwords and similar settings masked."""
+        """Yield a unified diff, with the values of passwords and similar settings masked.
+
+        For a binary file, only a line that says so is yielded.
+        """
         try:
             old, new = (
                 textfiles.decode(file.content).splitlines() if file else []
