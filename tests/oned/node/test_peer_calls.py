@@ -135,6 +135,18 @@ async def test_an_abandoned_read_is_cancelled_and_a_write_runs_once(calls, end):
     assert calls.finished == ["wait write", "a"]
 
 
+@pytest.mark.parametrize("successor", [1, 2])
+async def test_an_idempotent_call_leaves_a_former_leader_that_does_not_answer(calls, successor):
+    write = await calls.begin(replace(WRITE, seconds=90, is_idempotent=True))
+    hanging, calls.gate = calls.gate, asyncio.Event()
+    calls.gate.set()
+    assert await calls.zone.nodes[LEADER].transfer_leadership(successor)
+    async with asyncio.timeout(10):
+        assert await write == 2 * "wait write"
+    assert (len(calls.started), len(calls.finished)) == (2, 1)
+    hanging.set()
+
+
 async def test_a_former_leader_answers_its_calls_and_takes_no_new_ones(calls):
     leader = calls.zone.nodes[LEADER]
     first_term = leader.term

@@ -34,7 +34,9 @@ from oned.resources.accounts.directory_users import Account, Entry
 from oned.transactions.changes import Changes
 from oned.transactions.readers import Current
 
-UPDATE_ACCOUNT = Procedure("LDAP logins", str, type(None), writes=True, seconds=SECONDS_MAX)
+UPDATE_ACCOUNT = Procedure(
+    "LDAP logins", str, type(None), writes=True, seconds=SECONDS_MAX, is_idempotent=True
+)
 """Has the leader verify a session, and create or update its user."""
 
 LOOKUPS_MAX = 64

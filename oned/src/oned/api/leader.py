@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack
-from typing import TypeVar
+from typing import NoReturn, TypeVar
 
+from oned import background
 from oned.api.forwarding import Forwarder, Unsent
 from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
 from oned.api.services import Services
@@ -67,7 +68,8 @@ class Leader:
         """Run a procedure on the leader, which may be this server, and return its reply.
 
         A call that certainly has not run is retried for about a second, which bridges a transfer
-        of leadership. A call that may have run is never repeated.
+        of leadership. A call that may have run is repeated only if it is idempotent. Such a call
+        also stops waiting for a leader that was replaced, because that leader may be frozen.
 
         Args:
             procedure: the procedure to run.
@@ -80,15 +82,27 @@ class Leader:
             PeerFailure: the handler failed, or no leader has replied.
         """
         deadline = None
+        retried = (
+            (Cause.NOT_RUN, Cause.UNAVAILABLE) if procedure.is_idempotent else (Cause.NOT_RUN,)
+        )
         while True:
+            attempt = self._call_once(procedure, request, uid, address)
             try:
-                return await self._call_once(procedure, request, uid, address)
+                if procedure.is_idempotent and (leader := self.followed()):
+                    return await background.first(attempt, self._fail_when_replaced(leader))
+                return await attempt
             except PeerFailure as failure:
                 deadline = deadline or self._now() + _WAIT_SECONDS
                 is_late = self._now() >= deadline + self._database.status().disk_delay
-                if failure.cause is not Cause.NOT_RUN or is_late:
+                if failure.cause not in retried or is_late:
                     raise
             await asyncio.sleep(_POLL_SECONDS)
+
+    async def _fail_when_replaced(self, leader: Member) -> NoReturn:
+        """Wait until another server leads instead of ``leader``, and raise ``PeerFailure``."""
+        while self._database.status().leader_id in (leader.server_id, NO_SERVER):  # noqa: ASYNC110
+            await asyncio.sleep(_POLL_SECONDS)
+        raise PeerFailure(Cause.UNAVAILABLE, transient(NO_LEADER))
 
     async def _call_once(
         self,

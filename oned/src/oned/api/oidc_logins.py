@@ -50,7 +50,12 @@ class VerifiedSignOn(Struct, frozen=True):
 
 
 RECORD_SIGN_ON = Procedure(
-    "single sign-on", VerifiedSignOn, type(None), writes=True, seconds=LEADER_SECONDS
+    "single sign-on",
+    VerifiedSignOn,
+    type(None),
+    writes=True,
+    seconds=LEADER_SECONDS,
+    is_idempotent=True,
 )
 
 

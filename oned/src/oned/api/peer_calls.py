@@ -2,7 +2,7 @@
 
 A feature declares a ``Procedure``, and registers its handler with ``PeerCalls.serve``. It calls the
 leader with ``Leader.call``, and any other member with ``PeerCalls.call``. A call returns the
-procedure's reply or raises ``PeerFailure``, and runs at most once.
+procedure's reply or raises ``PeerFailure``, and runs at most once unless it is idempotent.
 
 A zone may mix releases, so a procedure's name never changes, and new fields need defaults.
 Peers of release 0.5 and earlier do not support these calls. For them a procedure can have a
@@ -45,6 +45,7 @@ class Procedure(Generic[_Request, _Reply]):
         writes: it may change something. It is then finished even if its caller leaves, and its
             outcome is unknown if the reply is lost.
         seconds: the caller's timeout.
+        is_idempotent: running it twice does no harm, so ``Leader.call`` repeats it on a new leader.
     """
 
     name: str
@@ -52,6 +53,7 @@ class Procedure(Generic[_Request, _Reply]):
     reply: type[_Reply]
     writes: bool
     seconds: float = 10.0
+    is_idempotent: bool = False
 
 
 class Cause(StrEnum):
