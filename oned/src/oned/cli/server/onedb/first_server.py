@@ -131,7 +131,8 @@ class FirstServer:
         """Complete the setup once the database is in place, and return the notes for the user.
 
         On a new machine or after a sealed backup, this renews certificates if the CA is here, and
-        refreshes the files for sealing. It also corrects the owner of the database's files.
+        refreshes the files for sealing. A failure of either only adds a note. It also corrects the
+        owner of the database's files.
         """
         machine = self.machine()
         notes = self._notes

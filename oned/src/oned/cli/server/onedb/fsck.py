@@ -201,7 +201,8 @@ def _leader(client: Client) -> Client:
 def _repair(client: Client, scratch: Path, location: str | None, *, force: bool) -> int:
     """Check and repair the leader's data in rounds, print the totals, and return the exit code.
 
-    With a ``location``, a backup is stored there first. ``force`` replaces an existing one.
+    The code is ``ERRORS_FOUND`` even if all errors were repaired. With a ``location``, a backup is
+    stored there first. ``force`` replaces an existing one.
     """
     client.call("one.zone.repair", "", "[]")  # Fail early if the caller may not repair.
 
@@ -250,7 +251,10 @@ class _Sender:
         self.applied = self.refused = 0
 
     def send_all(self, wanted: Sequence[tuple[Finding, Repair]]) -> None:
-        """Send the repairs in batches. If a call fails, print the error, pause, and stop."""
+        """Send the repairs in batches, skipping those that the zone refuses.
+
+        If a call fails for another reason, such as an outage, print the error, pause, and stop.
+        """
         try:
             for start in range(0, len(wanted), _REPAIRS_PER_CALL):
                 self._send(wanted[start : start + _REPAIRS_PER_CALL])
