@@ -186,9 +186,10 @@ async def _adopt_files(
 
 
 async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> str:
-    """Return the VM's domain XML without console passwords and free text, or "" if none.
+    """Return the VM's domain XML without console passwords and free text.
 
     It comes from the running domain, else its checkpoint, else the file from which it last booted.
+    Return "" if there is none, or it cannot be parsed.
     """
     system = attempt.system
     directory = machine["directory"]

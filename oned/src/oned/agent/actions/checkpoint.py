@@ -96,7 +96,7 @@ async def _restore(attempt: Attempt, machine: Machine, path: str) -> None:
 
 
 async def _continue(attempt: Attempt, machine: Machine, path: str) -> None:
-    """Configure a guest's NICs, delete its checkpoint, resume it, and set its clock."""
+    """Configure a guest's NICs, delete its checkpoint, resume it, and try to set its clock."""
     await network.after(attempt, machine.get("nics", ()))
     await network.restore_limits(attempt, machine)
     await disks.delete(attempt, path)

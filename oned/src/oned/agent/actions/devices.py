@@ -29,7 +29,10 @@ On PCI Express, a second within 5 seconds cancels the first.
 
 
 async def plug(attempt: Attempt, work: Hotplug) -> Result:
-    """Attach a device and its controllers unless the guest has them, and connect a new NIC."""
+    """Attach a device and its controllers unless the guest has them, and connect a new NIC.
+
+    If the guest is off, nothing is changed, and the result says that it is not ``running``.
+    """
     machine = work["machine"]
     if (domain := await _domain(attempt, machine)) is None:
         return {"outcome": "done", "running": False}

@@ -56,8 +56,8 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
 async def change_image(attempt: Attempt, work: ChangeImage) -> Result:
     """Revert an image to a snapshot, or delete snapshots of it.
 
-    After a failure, clean up, and add the image's size and remaining snapshots to the failed
-    result.
+    If a revert or deletion fails, clean up, and return a failed result with the image's size and
+    remaining snapshots.
     """
     content = await storage.backend(work["image"]).open_image(
         attempt, work["image"], work["format"]

@@ -65,7 +65,11 @@ async def start(attempt: Attempt, work: StartCommand) -> Result:
 
 
 async def kill(attempt: Attempt, work: KillCommand) -> Result:
-    """Kill a command and its descendants if it still runs, and report whether it was ``killed``."""
+    """Ask the guest to kill a command and its descendants, if the command still runs.
+
+    ``killed`` in the result's details says whether that was requested. This does not wait for the
+    processes to end.
+    """
     pid = work["command"]["pid"]
     await _require_guest_agent(attempt)
     # After the command's end, another process may have its PID.

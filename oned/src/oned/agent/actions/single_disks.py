@@ -34,7 +34,8 @@ async def create(attempt: Attempt, work: DiskWork) -> Result:
 async def save(attempt: Attempt, work: DiskWork) -> Result:
     """Remove the VM's system snapshots from a disk, and copy it back to its persistent image.
 
-    Raises ``Failed`` if a guest has the disk open.
+    Snapshots that cannot be removed only cause a warning. Raises ``Failed`` if a guest has the disk
+    open.
     """
     store = storage.of(attempt, work["machine"])
     disk = work["disk"]

@@ -78,7 +78,7 @@ async def end_upload(attempt: Attempt, work: EndUpload) -> Result:
     staging file.
 
     Return that action's result, or success if there is no action. The file is deleted even if the
-    action has failed.
+    outcome is ``failed`` or ``unknown``, but stays if an error such as ``Unavailable`` is raised.
     """
     # Noted, because the work cannot be repeated once the staged file is gone.
     result: Result | None = attempt.noted("upload result")

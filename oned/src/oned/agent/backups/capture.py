@@ -58,7 +58,9 @@ async def capture(attempt: Attempt, work: Capture) -> Result:
 
 
 async def discard(attempt: Attempt, work: Capture) -> Result:
-    """Abort a capture, and delete its staging directory and all checkpoints but the parent's."""
+    """Abort a capture, and delete its staging directory and all backup checkpoints but the
+    parent's.
+    """
     backup = _Capture(
         attempt, work, is_live=await machines.is_running(attempt.system, work["machine"])
     )
@@ -176,7 +178,8 @@ class _Capture:
         await attempt.note("size", await attempt.interruptible(write()))
 
     async def finish(self) -> None:
-        """End libvirt's backup job, and remove all checkpoints unless the order tracks changes.
+        """End libvirt's backup job, and remove all backup checkpoints unless the order tracks
+        changes.
 
         With tracking, the parent's checkpoint stays too: it is needed again if this backup is not
         stored.

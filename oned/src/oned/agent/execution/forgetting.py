@@ -25,10 +25,10 @@ async def answer(system: System, leader: LeaderToken, query: ForgetJournals) -> 
     """Delete the expired journals among ``query["ended"]``, and return a page of the host's
     remaining journals.
 
-    A journal has expired if all its orders are closed and ``KEPT_SECONDS`` old. ``query["closed"]``
-    is stored before any deletion, so that the host still refuses those orders. The result has the
-    ``names`` that sort after ``query["after"]``. When that page is empty, unused lock files are
-    deleted too.
+    A journal has expired if each of its orders is closed or predates a restore, and is
+    ``KEPT_SECONDS`` old. A locked journal is skipped. ``query["closed"]`` is stored before any
+    journal is deleted, so that the host still refuses those orders. The result has the ``names``
+    that sort after ``query["after"]``. When that page is empty, unused lock files are deleted too.
     """
     directory = journal.directory(system)
     if query["ended"]:
@@ -44,7 +44,10 @@ async def answer(system: System, leader: LeaderToken, query: ForgetJournals) -> 
 
 
 async def _forget(system: System, leader: LeaderToken, name: str, closed: Closed) -> None:
-    """Delete a journal if it is not locked, and all its orders are closed and old enough."""
+    """Delete a journal if it is not locked, and all its orders are over and old enough.
+
+    An order is over if it is closed or predates a restore.
+    """
 
     def is_over(entry: journal.Entry) -> bool:
         """Return True if an order is closed or predates a restore, and is ``KEPT_SECONDS`` old."""

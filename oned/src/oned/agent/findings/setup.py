@@ -114,7 +114,10 @@ def _groups(account: Account, role: str) -> Iterator[str]:
 
 
 def _ownership(setup: Setup, libvirt: Libvirt) -> Iterator[str]:
-    """Yield a finding unless QEMU runs as the agent's user and group, without dynamic ownership."""
+    """Yield a finding if QEMU does not run as the agent's user and group, or has dynamic ownership.
+
+    Dynamic ownership is checked only if qemu.conf is readable.
+    """
     account = setup.account
     restart = f"sudo systemctl restart {libvirt.unit}"
     wanted = {

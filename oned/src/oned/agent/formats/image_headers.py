@@ -31,7 +31,8 @@ _OTHERS = (
 def identify(header: bytes) -> ImageInfo | None:
     """Return an image's format and, for qcow2, its virtual size and whether it names other files.
 
-    Return None for a raw image, whose size is that of its file.
+    Return None if the header is of no known format. Such an image counts as raw, and its size is
+    that of its file.
     """
     if not header.startswith(b"QFI\xfb"):
         formats = (name for name, offset, magic in _OTHERS if header.startswith(magic, offset))

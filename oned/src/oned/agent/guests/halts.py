@@ -57,10 +57,10 @@ class Resumer:
         """By UUID: when the next attempt is due, and the pause before it."""
 
     async def resume_next(self, report: Report) -> None:
-        """Resume a domain that an I/O error has paused, if its datastore has space again.
+        """Try to resume a domain that an I/O error has paused, if its datastore has space again.
 
-        Each domain is retried with backoff. A call tries at most one, so that the next report is
-        not late.
+        A failure is ignored, and each domain is retried with backoff. A call tries at most one, so
+        that the next report is not late.
         """
         longest = _RESUME.most
         self._backoffs = {

@@ -252,7 +252,7 @@ async def cleanup(attempt: Attempt, work: Control) -> Result:
 async def save(attempt: Attempt, work: Save) -> Result:
     """Copy a VM's disks back to their persistent images, without the VM's system snapshots.
 
-    Raises ``Failed`` if the guest runs.
+    Snapshots that cannot be removed only cause a warning. Raises ``Failed`` if the guest runs.
     """
     machine = work["machine"]
     if await is_running(attempt.system, machine):
