@@ -95,7 +95,8 @@ class KeyCheck:
     def findings(self) -> Iterator[Finding]:
         """Yield a note for each value that could not be decrypted, or one error if all failed.
 
-        A few failures are tolerated, because those values may predate the key.
+        Failures are tolerated if the key decrypts any other value, because those values may predate
+        the key.
         """
         if self.trials.has_opened or not self.trials.closed:
             yield from self.trials.closed

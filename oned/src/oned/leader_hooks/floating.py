@@ -135,11 +135,12 @@ class FloatingAddresses:
     async def hold(self, addresses: Sequence[Floating], *, added: bool = True) -> None:
         """Add, renew and announce addresses until cancelled.
 
-        With ``added=False``, another program adds them, and renewal starts once they appear.
+        With ``added=False``, another program adds them, and renewal starts once they appear. A
+        failed renewal is recorded and retried.
 
         Raises:
-            HookError: an interface is missing or cannot be changed, or this server is solo and
-                another machine has taken an address.
+            HookError: ``added`` is set and an address cannot be added at first, or this server is
+                solo and another machine has taken an address.
         """
         try:
             async with Supervisor() as supervisor:

@@ -111,7 +111,8 @@ class Inquiry:
         return wire
 
     def _frames(self, wire: socket.socket) -> Iterator[bytes]:
-        """Yield the waiting frames, except those of other VLANs and for other machines.
+        """Yield up to ``FRAMES_MAX`` waiting frames, except those of other VLANs and for other
+        machines.
 
         Raises:
             OSError: the socket's interface was down, or has been renamed or deleted.
@@ -133,7 +134,10 @@ def _other_macs(hardware: bytes | None) -> tuple[str, ...]:
 
 
 def _attach_filter(wire: socket.socket, ip: IPv4Address | IPv6Address) -> None:
-    """Make the kernel drop the frames that are not about ``ip``, with a classic BPF program."""
+    """Make the kernel drop the frames that are not about ``ip``, with a classic BPF program.
+
+    Only the last four bytes of the address are compared, so some other frames may pass.
+    """
     last_word = int(ip) & 0xFFFFFFFF
     program = []
     for offset in neighbours.ADDRESS_OFFSETS[ip.version]:

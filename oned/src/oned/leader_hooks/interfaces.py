@@ -164,10 +164,12 @@ class Interfaces:
             )
 
     async def announce(self, floating: Floating) -> None:
-        """Announce the address to the neighbours.
+        """Announce the address to the neighbours, if the interface is Ethernet.
+
+        Without ``CAP_NET_RAW``, this uses ``sudo arping``, and does not check its exit code.
 
         Raises:
-            HookError: the frames cannot be sent.
+            HookError: the kernel refuses the frames, or ``arping`` is needed and cannot be used.
         """
         interface = floating.interface
         address = floating.address.ip

@@ -204,7 +204,9 @@ class KubernetesHook:
         )
 
     async def close(self) -> None:
-        """Remove this server from the slice if it is still there, and close the connection."""
+        """Try once to remove this server from the slice, if it is still there, and close the
+        connection.
+        """
         led = self._last_claim
         self._last_claim = None
         if led is not None:

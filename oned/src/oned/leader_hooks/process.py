@@ -180,9 +180,9 @@ async def _wait(process: asyncio.subprocess.Process, program: str, seconds: floa
 
 
 async def _terminate(process: asyncio.subprocess.Process, program: str) -> None:
-    """Send the process's group SIGTERM, and later SIGKILL if needed.
+    """Send the process's group SIGTERM, and SIGKILL if the process itself does not exit in time.
 
-    Log an error if it survives.
+    Log an error if the process survives. The group's other members are not waited for.
     """
     for number, seconds in ((signal.SIGTERM, TERMINATE_SECONDS), (signal.SIGKILL, KILL_SECONDS)):
         if process.returncode is not None:

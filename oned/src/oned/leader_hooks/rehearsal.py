@@ -19,8 +19,8 @@ class Rehearses(Protocol):
     async def rehearse(self, arguments: Sequence[str], *, afresh: bool) -> str:
         """Return what would stop the leader hook, as a phrase about this server, or "".
 
-        This is called twice a second in any role. It may repeat an earlier answer, unless
-        ``afresh`` is set.
+        This is called twice a second in any role. It may repeat an earlier answer, but not an
+        earlier success if ``afresh`` is set.
         """
         ...
 

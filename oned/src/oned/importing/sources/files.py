@@ -70,7 +70,7 @@ class _Text:
     def __init__(self, head: bytes, file: IO[bytes], progress: Callable[[int], None]) -> None:
         """Wrap a file whose ``head`` was already read.
 
-        Raise ``SourceError`` if it is not a dump.
+        Raise ``SourceError`` if the head is empty, binary, or of a known format other than SQL.
         """
         self._file = file
         self._progress = progress
@@ -88,9 +88,9 @@ class _Text:
             raise SourceError(_NO_DATABASE)
 
     def read(self, size: int) -> bytes:
-        """Read ``size`` more bytes, report the progress, and return them as UTF-8.
+        """Read up to ``size`` more bytes, report the progress, and return them.
 
-        The first result also includes the head, so it may be longer.
+        UTF-16 is converted to UTF-8. The first result also includes the head, so it may be longer.
         """
         head = self._head
         self._head = b""

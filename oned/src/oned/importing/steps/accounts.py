@@ -18,9 +18,10 @@ from oned.resources.accounts.vdcs.model import Vdc
 
 
 def convert(space: Workspace) -> None:
-    """Write all users, groups, VLAN rules, ACL rules and VDCs to the new database.
+    """Write the users, groups, VLAN rules, ACL rules and VDCs to the new database.
 
-    Also keep the names of users and groups in ``space.names``, for the objects that they own.
+    The VLAN rules of missing groups are left out. Also keep the names of users and groups in
+    ``space.names``, for the objects that they own.
     """
     members: defaultdict[int, set[int]] = defaultdict(set)
     group_ids = space.ids(Group.KIND)

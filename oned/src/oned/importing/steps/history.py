@@ -76,9 +76,9 @@ def _built(items: Mapping[str, str]) -> HistoryRecord:
 def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]]) -> None:
     """Write a VM's history and accounting rows, and set ``vm.record`` to its last record.
 
-    ``rows`` has each record's SEQ and XML. The accounting row of the last record is only added to
-    ``draft``, which the caller writes. Every record gets an end time, except the last one of a VM
-    that is still on a host.
+    ``rows`` has each record's SEQ and XML. The caller writes the last record with the VM, and its
+    accounting row, which is only added to ``draft``. Every record gets an end time, except the last
+    one of a VM that is still on a host.
     """
     stays = [_Stay(_head(vm.oid, seq, body), body) for seq, body in rows]
     if vm.record and (not stays or stays[-1].record.seq < vm.record.seq):
@@ -110,9 +110,10 @@ def _head(oid: int, seq: int, body: str) -> HistoryRecord:
 
 
 def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
-    """Return the accounting row of a stay, and end its record at ``until`` if it is still open.
+    """Return the accounting row of a stay, and end its record if it is still open.
 
-    The row describes the record's copy of the VM if there is one, and otherwise ``vm``.
+    It ends at ``until``, but not before its start. The row describes the record's copy of the VM if
+    there is one, and otherwise ``vm``.
     """
     record = stay.record
     if not record.etime:

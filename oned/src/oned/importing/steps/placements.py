@@ -88,7 +88,8 @@ def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
 def _take_port(space: Workspace, draft: Draft, vm: Vm) -> int:
     """Reserve a console port for the VM on its host, and return it; 0 if it gets none.
 
-    If its former port is missing or taken, write a new one into its GRAPHICS, and report that.
+    If it has GRAPHICS, and its former port is missing or taken, try to assign a new one. That port
+    is written into GRAPHICS, and reported.
     """
     host_id = vm.current_history.hid
     port = vnc_ports.port_of(vm)

@@ -46,8 +46,9 @@ def convert(space: Workspace) -> None:
 def _of_owner(space: Workspace, kind: Kind, holder: Holder, oid: int, usage: Usage) -> None:
     """Write the quota of the user or group ``oid``: its limits from the source, and ``usage``.
 
-    ``usage`` was counted from the imported objects. The import's report gets a note if the source's
-    counters differ. ``kind`` and ``holder`` select the tables of users or of groups.
+    Nothing is written if both are empty. ``usage`` was counted from the imported objects. The
+    import's report gets a note if the source differs in a counter of ``_COUNTED``. ``kind`` and
+    ``holder`` select the tables of users or of groups.
     """
     row = next(space.staging.rows(holder.table.name, oid), (oid, "<QUOTAS/>"))
     element = bodies.parse(row[1], "QUOTAS")
@@ -86,8 +87,9 @@ def _limits(space: Workspace, element: Element, kind: str, oid: int | None) -> Q
 
 
 def _miscounted(element: Element, usage: Usage) -> list[str]:
-    """Return the names of the counters, such as VMS, in which a quota's XML and ``usage``
-    differ.
+    """Return the names of the counters in which a quota's XML and ``usage`` differ.
+
+    Only those in ``_COUNTED``, such as VMS, are compared, and none of a per-cluster quota.
     """
     stored = {
         (str(item.tag), item.findtext("ID") or "", name): Decimal(text)

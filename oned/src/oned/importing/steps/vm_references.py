@@ -69,7 +69,8 @@ class References:
     def _disks(self, vm: Vm) -> None:
         """Record the images of the VM's disks, and report formats that differ from the image's.
 
-        Raise ``ValueError`` if an image does not exist.
+        A difference is not reported if the disk's backend converts its images. Raise ``ValueError``
+        if an image does not exist.
         """
         for disk in vm.spec.vectors("DISK"):
             if "IMAGE_ID" in disk:
@@ -154,7 +155,7 @@ class References:
                 space.note(vm, f"The address range of NIC {nic['NIC_ID']} no longer exists")
 
     def _security_groups(self, vm: Vm) -> None:
-        """Remove missing security groups from the VM's NICs, and report them.
+        """Remove missing security groups from the VM's NICs, and report the first of each NIC.
 
         The VM becomes read-only if one of its groups is.
         """

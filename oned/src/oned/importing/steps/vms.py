@@ -39,7 +39,9 @@ class Vms:
         self._ports: set[tuple[int, int]] = set()
 
     def convert(self) -> None:
-        """Convert and store all VMs, backup jobs, scheduled actions and showback bills.
+        """Convert and store the VMs, backup jobs, scheduled actions and showback bills.
+
+        Scheduled actions are left out if their VM or job is missing, or the VM is DONE.
 
         Also collect the IDs of each image's VMs in ``self.images``, and of each virtual router's in
         ``self.routers``. Address leases and the hosts' usage are updated in memory, for later steps
