@@ -93,8 +93,8 @@ class Flush:
     def _advance(self, oid: int, vm: _Element) -> str:
         """Mark the VM for rescheduling once its state allows that, and return a status line.
 
-        The VM is recorded as stuck if it has failed, or if the marking, scheduling or migration
-        fails. A VM that is only busy is left alone.
+        The VM is recorded as stuck if it has failed, if the marking is refused, or if the
+        scheduling or migration fails. A VM that is only busy is left alone.
         """
         state = State((number(vm, "STATE"), number(vm, "LCM_STATE")))
         error = vm.findtext("USER_TEMPLATE/ERROR") or f"see: onevm log {oid}"

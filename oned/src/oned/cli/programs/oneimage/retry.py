@@ -24,7 +24,11 @@ class Servers:
     """A zone's servers. Requests go to the one that answered last, at first the user's endpoint."""
 
     def __init__(self, session: Session, say: Callable[[str], None]) -> None:
-        """Fetch the endpoints of the zone's other servers. ``say`` will report each retry."""
+        """Fetch the endpoints of the zone's other servers. ``say`` will report each retry.
+
+        Endpoints with another URL scheme than the session's are skipped. If the list cannot be
+        fetched, only the session's endpoint is used.
+        """
         self._say = say
         self._clients = deque([own := session.client])
         with suppress(ClientError):  # A user need not have the right to see the zone.

@@ -44,9 +44,10 @@ _DELETE = "7"
 def choose(session: Session, text: str, is_required: bool) -> Template | None:
     """Parse the image template ``text``, and return it if its file can be uploaded, else None.
 
-    An upload needs a PATH that is a readable local file, and a zone that accepts uploads. If either
-    is missing and ``is_required`` is set, ``CommandError`` is raised. Text that cannot be parsed
-    always gives None. The returned template's PATH is absolute.
+    An upload needs a PATH that is a readable local file, and a reachable zone that accepts uploads.
+    If either is missing and ``is_required`` is set, ``CommandError`` is raised. Other failures of
+    the request, such as a timeout, raise ``ClientError``. Text that cannot be parsed always gives
+    None. The returned template's PATH is absolute.
     """
     try:
         template = Template.parse(text)
@@ -70,9 +71,9 @@ def choose(session: Session, text: str, is_required: bool) -> Template | None:
 def create(session: Session, template: Template, datastore: int, *, unchecked: bool) -> int:
     """Create an image, upload the file at the template's PATH, and return the ID once ready.
 
-    If the upload is refused or the import fails, the image is deleted. After an interruption it is
-    kept, so that the command can resume. ``unchecked`` skips the check for free space. SHA256 and
-    UPLOAD_BYTES are set in ``template``.
+    If the upload is refused or the import fails, this tries to delete the image. After an
+    interruption the image is kept, so that the command can resume. ``unchecked`` skips the check
+    for free space. SHA256 and UPLOAD_BYTES are set in ``template``.
     """
     with closing(StatusLine()) as status, Path(template.get("PATH")).open("rb") as file:
         status.show("Checking the file")
@@ -114,8 +115,8 @@ def _check_archive(file: BinaryIO, template: Template) -> None:
     """Raise ``CommandError`` if the file is a tar archive in which no single disk is selected.
 
     So the user is asked for --member before an OVA is uploaded. KERNEL, RAMDISK and CONTEXT images
-    are not checked, nor are archives that this machine cannot read. The host makes all other
-    checks.
+    are not checked, nor are compressed archives or those that this machine cannot read. The host
+    makes all other checks.
     """
     stream = Lookahead(file)
     kind = types.bare(template.get("TYPE")).upper()

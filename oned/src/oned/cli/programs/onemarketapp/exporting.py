@@ -85,7 +85,10 @@ class Export:
                 self._session.call("one.template.update", oid, template.to_text(), 1)
 
     def _export_template(self, app: _Element, name: str, vm_name: str) -> None:
-        """Create an image for each disk of a template app, and a VM template that uses them."""
+        """Create the images for a template app's disks, and a VM template that uses them.
+
+        Disks that name the same app share one image.
+        """
         template = apps.parsed(app, "APPTEMPLATE64")
         self._note_other_zone(app, template)
         disks = apps.disks(app)
@@ -112,10 +115,11 @@ class Export:
         return self.created.call("one.image.allocate", template.to_text(), datastore), template
 
     def _file_datastore(self) -> int:
-        """Return the ID of the file datastore that the user chose, or else of the zone's first one.
+        """Return the ID of the file datastore that the user chose, or else of the first they may
+        see.
 
         Raises:
-            CommandError: the zone has no file datastore.
+            CommandError: none was chosen, and the user sees none.
         """
         if self._files >= 0:
             return self._files

@@ -17,7 +17,8 @@ def answer(name: str, definition: str) -> str:
     for the value. Without a terminal, or for an input of the type "fixed", the default is used.
 
     Raises:
-        CommandError: the input is mandatory, has no default, and there is no terminal.
+        CommandError: the input is mandatory and not "fixed", has no default, and there is no
+            terminal.
     """
     from oned.template.types import BOOLEAN  # noqa: PLC0415 (--help needs no XML parser)
     from oned.template.user_inputs import UserInput  # noqa: PLC0415

@@ -94,7 +94,10 @@ def _result(session: Session, vm: int) -> dict[str, str]:
 
 
 def _report(vm: int, result: dict[str, str]) -> int:
-    """Print a guest command's output, and return its exit code; 255 if it did not complete."""
+    """Print a guest command's output, and return its exit code, capped at 255.
+
+    If the command did not complete, print only the reason, and return 255.
+    """
     stdout, stderr = (
         b64decode(result.get(name, "")).decode(errors="replace") for name in ("STDOUT", "STDERR")
     )

@@ -31,8 +31,8 @@ def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
     """Save the powered-off VM ``oid`` as the template ``name``, and return the template's ID.
 
     Each disk that comes from an image, except CD-ROMs, is copied to a new image, and this waits for
-    the copies. ``persistent`` makes the new images persistent. After an error, the new template and
-    images are deleted.
+    the copies. ``persistent`` makes the new images persistent. After an error, this tries to delete
+    the new template and images, and reports any that remain.
     """
     vm = session.document("one.vm.info", oid)
     if number(vm, "STATE") != State.POWEROFF.value[0]:

@@ -93,8 +93,8 @@ def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
     def ask(zone: zones.Listed, endpoint: str) -> tuple[str, str | None]:
         """Query a zone, and return its position in the federation's log ("-" if unknown) and STATE.
 
-        STATE is fetched only from zones other than the session's. None means that the listed value
-        stands.
+        STATE is fetched only from a zone that has an endpoint and is known not to be the session's.
+        None means that the listed value stands.
         """
         if own not in (None, zone.oid) and zone.has_endpoint:
             if (state := _state_of(session, zone)) == SILENT:

@@ -212,7 +212,10 @@ def _read_password(path: Path) -> str:
 
 
 def _replace_credentials(before: str, after: str) -> None:
-    """Write the login ``after`` to each one_auth file that holds ``before``, and report it."""
+    """Write the login ``after`` to each one_auth file that holds ``before``, and report it.
+
+    A file that cannot be written only gives a message.
+    """
     from oned.net.pki import files  # noqa: PLC0415 (slow to load)
 
     for path in credentials.files_with(os.environ, before):

@@ -40,8 +40,9 @@ def configure(
 ) -> None:
     """Write the settings and keys of the programs ``names``, or of all if none is named.
 
-    All contents are computed before the first write. Unless ONE_LOCATION is set, running services
-    whose files changed are restarted. ``open_events`` also opens the event port in oned.conf.
+    The settings and keys are computed before the first write. Unless ONE_LOCATION is set, the
+    programs' running services are restarted if their files changed. ``open_events`` also opens the
+    event port in oned.conf, but oned is not restarted. ``dry_run`` only prints the differences.
 
     Raises:
         OnedError: a file cannot be read or edited, or serveradmin's password is unknown.

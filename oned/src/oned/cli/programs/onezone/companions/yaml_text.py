@@ -13,8 +13,10 @@ from oned.errors import ConfigError
 def load(text: str, name: str) -> dict[str, object]:
     """Parse ``text`` as a YAML mapping. ``name`` is the file's name, for error messages.
 
+    An empty document gives an empty dict.
+
     Raises:
-        ConfigError: it is not a YAML mapping.
+        ConfigError: the text is not valid YAML, or holds something other than a mapping.
     """
     try:
         settings = yaml.safe_load(text)
