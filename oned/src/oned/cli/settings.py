@@ -30,7 +30,7 @@ def server_variables(path: Path) -> dict[str, str]:
 def adopt_server_variables(path: Path) -> None:
     """Add the variables of the oned.env beside ``path`` to ``os.environ``, unless already set.
 
-    A warning is printed if the file or one of its lines is ignored.
+    A warning is printed if the file is malformed or, outside a systemd service, unreadable.
     """
     variables, warning = _read_variables(path)
     os.environ.update(environment_file.merged(variables, os.environ))
@@ -41,8 +41,9 @@ def adopt_server_variables(path: Path) -> None:
 def _read_variables(path: Path) -> tuple[dict[str, str], str]:
     """Read the oned.env beside ``path``, and return its variables and a warning.
 
-    The warning says why the file or a line was ignored, or is "". A missing file gives no variables
-    and no warning.
+    The warning says why the file or its first invalid line was ignored, or is "". A missing file
+    gives no variables and no warning. The same holds for an unreadable file in a systemd service,
+    because systemd has already read it as root.
     """
     file = path.parent / environment_file.NAME
     try:

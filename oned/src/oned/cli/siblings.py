@@ -42,7 +42,10 @@ def locate(host: str, seconds: float, origin: Get, anonymous_at: Callable[[str],
 
 
 def _look_up(host: str, lookup: Future[list[str]]) -> None:
-    """Resolve ``host`` in DNS, and complete ``lookup`` with its addresses or the error."""
+    """Resolve ``host`` in DNS, and complete ``lookup`` with its addresses or the error.
+
+    A link-local IPv6 address is replaced by ``host`` itself.
+    """
     try:
         answers = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except OSError as error:

@@ -35,10 +35,10 @@ class Zombies:
         self._protected: dict[int, dict[int, str]] = {}
 
     async def follow(self, host_id: int, target: Target, report: Report) -> None:
-        """Process a host's report, if the zone was restored.
+        """Process a host's report, if the zone was restored and the report lists the domains.
 
         Raise the VM counter past the host's IDs. If its zombies have changed, start a task that
-        reserves their addresses and ports.
+        reserves their addresses and ports, unless one is still running for that host.
         """
         zombies = self._changes.read(guests.zombies, host_id, report)
         if zombies is None:

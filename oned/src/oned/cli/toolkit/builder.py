@@ -353,7 +353,7 @@ def _takes(on: On, program: Program) -> Callable[..., Any]:
 def _register(
     group: click.Group, name: str, about: str, function: Callable[..., Any]
 ) -> ResourceCommand:
-    """Add ``function`` to ``group`` as a command with the connection options, and return it.
+    """Add ``function`` to ``group`` with the connection options, and return the new command.
 
     ``about`` is the command's help text.
     """

@@ -30,11 +30,11 @@ _NOT_ABOUT_TABLES = ("default_actions", "charters")
 def read(program: str, name: str | None, columns: Iterable[Column]) -> Table:
     """Return a table of ``columns``, with the program's layout file applied if there is one.
 
-    ``name`` selects one of the file's lists of columns.
-    Entries that have no effect are reported on standard error.
+    ``name`` selects one of the file's lists of columns. Unknown columns and settings are reported
+    on standard error, except for the column definitions of OpenNebula's stock files.
 
     Raises:
-        CommandError: the file is malformed, or has no such list.
+        CommandError: the file is unreadable or malformed, or there is no list ``name``.
     """
     paths = _paths(program)
     path = next(filter(os.path.isfile, paths), None)
@@ -87,7 +87,8 @@ def _table(
 ) -> Table:
     """Build a table from ``columns`` and a layout file's ``content``.
 
-    ``name`` selects a list of columns. Unknown columns and settings are appended to ``ignored``.
+    ``name`` selects a list of columns. Unknown columns and settings are appended to ``ignored``,
+    except for column definitions with a ``:desc``, as OpenNebula's stock files have.
     """
     known = {column.name.lower(): column for column in columns}
     aliases = {column.alias.lower(): key for key, column in known.items() if column.alias}

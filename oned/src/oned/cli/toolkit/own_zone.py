@@ -30,15 +30,18 @@ from oned.server import identity
 def client_for(usual: Client, config_path: Path) -> Client:
     """Return a client for the zone of the server whose oned.conf is at ``config_path``.
 
-    If ``config_path`` is not the default and its server runs, the client calls that server.
-    Otherwise ``usual`` is returned if it reaches the same zone, or if this machine has no server.
-    If it does not, the local server is called, provided that it runs and ONE_XMLRPC is unset.
-    Failing that, a ``usual`` that does not answer is returned, so that the command reports its
-    error.
+    If ``config_path`` is not the default and its server runs, the client calls that server. With
+    the default path, ``usual`` is returned unchecked if it has the default or the pod's endpoint,
+    or if this machine's zone is unknown.
+
+    Otherwise ``usual`` is returned if it reaches the same zone. If it does not, the local server is
+    called, provided that it runs and ONE_XMLRPC is unset. Failing that, a ``usual`` that does not
+    answer is returned, so that the command reports its error.
 
     Raises:
         CommandError: ``usual`` reaches another zone and cannot be replaced, or the server of a
             non-default ``config_path`` is down and has no readable database.
+        OnedError: a non-default ``config_path`` cannot be loaded.
     """
     is_named = config_path.absolute() != default_path().absolute()
     if not is_named and usual.endpoint in (DEFAULT_ENDPOINT, pod_endpoint(os.environ)):
@@ -73,8 +76,9 @@ def client_for(usual: Client, config_path: Path) -> Client:
 
 
 def with_tls(usual: Client) -> Client:
-    """Return a client for the local server if it has API_TLS on the default port, else
-    ``usual``.
+    """Return a client for the local server if it has API_TLS on the default port.
+
+    Otherwise, or if its settings or its CA cannot be loaded, return ``usual``.
     """
     try:
         config = load_config(default_path().absolute(), server_variables(default_path()))
@@ -133,7 +137,7 @@ def _host(address: str) -> str:
 
 
 def local_status(admin: AdminSettings, *, seconds: float = 5) -> dict[str, Any]:
-    """Return ``/status`` of the server on this machine; empty if it is not running."""
+    """Return ``/status`` of the server on this machine; empty without a valid answer in time."""
     try:
         url = f"http://{_host(admin.listen_address)}:{admin.port}/status"
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))

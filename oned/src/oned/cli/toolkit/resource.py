@@ -80,7 +80,7 @@ def read_template(path: str | None) -> str:
     """Read a template's text from the file ``path``, or from standard input if that is None.
 
     Raises:
-        CommandError: the file cannot be read, or there is nothing to read.
+        CommandError: the file cannot be read, or ``path`` is None and standard input is a terminal.
     """
     if path is None:
         if sys.stdin.isatty():

@@ -201,9 +201,9 @@ class Table:
     ) -> list[int]:
         """Return the width of each column, for a terminal that is ``width`` characters wide.
 
-        Adjustable columns, and those with IDs or addresses, grow to fit their ``cells``, unless
-        ``--size`` sets their width. Spare width goes to the expanding columns, except with
-        ``--no-expand``.
+        Adjustable columns grow to fit their ``cells``, and so do those with IDs or addresses, up to
+        ``_IDS_WIDTH_MAX``. ``--size`` overrides that. Spare width then goes to the expanding
+        columns, except with ``--no-expand``.
         """
         adjusted = {column.name for column in self.chosen(options.adjust)}
         requested = {}

@@ -59,7 +59,8 @@ def find(session: Session, text: str) -> Listed:
     If the current zone is down, fall back on the list that ``remember`` has saved.
 
     Raises:
-        CommandError: there is none, or it has no endpoint.
+        CommandError: no zone has that name, or the zone has no endpoint.
+        ClientError: the lookup fails, as it does for an unknown ID.
     """
     known = _remembered(session.client.endpoint)
     known = [
@@ -78,10 +79,11 @@ def find(session: Session, text: str) -> Listed:
 
 
 def enter(session: Session, zone: Listed) -> Session:
-    """Return a session of the same user with that zone.
+    """Return a session of the same user with ``zone``, even if that zone does not answer.
 
     Raises:
-        CommandError: another zone answers there, as happens with an ENDPOINT on localhost.
+        CommandError: another zone answers there, as happens with an ENDPOINT on localhost. A
+            standalone zone with the ID 0 is not detected.
     """
     client = client_from_environment(os.environ, zone.endpoint, session.client.session)
     there = Session(lambda: client, verbose=session.verbose)

@@ -100,9 +100,9 @@ class FirstServer:
     def rebuild(self, store: Store, also: Change) -> None:
         """Rewrite the restored database ``store`` so that this server is the zone's only member.
 
-        ``also`` holds further database changes to apply. A machine that lacks its certificate first
-        gets one, from a new CA if it has none, and a random one_auth if that is missing. oneadmin
-        gets the password in one_auth, if that file exists.
+        ``also`` holds further database changes to apply. A server that is not solo and has no peer
+        certificate at all first gets one, from a new CA if it has none, and a random one_auth if
+        that is missing. oneadmin gets the password in one_auth, if that file exists.
         """
         machine = self.machine()
         machine = replace(machine, environment=credentials.locate(machine, store, self._author))
