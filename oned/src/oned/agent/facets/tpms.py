@@ -18,10 +18,11 @@ class Tpms(Protocol):
         """End the emulator, if there is one, and wait for that. No domain may be using it."""
 
     async def fault(self, datastores: str) -> str:
-        """Return why the installed emulator does not work; "" if it works or none is installed.
+        """Return why the installed emulator does not work; "" if no fault is known or none is
+        installed.
 
         This starts a trial emulator with its state below ``datastores``, unless one has worked
-        since the installation last changed.
+        since the installation last changed. If no trial is possible, the last verdict is returned.
         """
 
 

@@ -48,7 +48,7 @@ async def renew_profile(domain: ET.Element, lock: Lock) -> None:
     """Make libvirt regenerate a confined domain's profile for the current paths of its disks.
 
     libvirt has no call for that. So this starts a block copy that QEMU refuses, and libvirt's
-    clean-up rewrites the profile. Nothing happens if every disk already has a block copy.
+    clean-up rewrites the profile. Nothing happens unless some disk has a source and no block copy.
     """
     idle = [disk for disk in domain.iterfind("devices/disk[source]") if disk.find("mirror") is None]
     devices = [target.attrib["dev"] for disk in idle for target in disk.iterfind("target")]

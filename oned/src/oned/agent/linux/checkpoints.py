@@ -44,7 +44,10 @@ class _Checkpoints:
         await libvirt.change(*command, text=xml, lock=lock, outlives_agent=True)
 
     async def set_clock(self, uuid: str) -> None:
-        """Set the guest's clock to the host's time. Do nothing if it has no guest agent."""
+        """Try to set the guest's clock to the host's time.
+
+        Ignore errors, such as no guest agent.
+        """
         for pause in _RECONNECT_SECONDS:
             await asyncio.sleep(pause)
             try:

@@ -130,7 +130,8 @@ async def fetch(
 
     ``safe_addresses`` lists the otherwise restricted addresses that a URL may reach. ``reading``
     has options such as checksums and the member of an archive. Raises ``Failed`` if the image is
-    clearly above ``limit_mb``, or is a damaged qcow2 file.
+    clearly above ``limit_mb``, or is a damaged qcow2 file. A qcow2 file that names other files is
+    not checked: the caller must refuse it.
     """
     info = await _download(
         source=source,

@@ -73,7 +73,7 @@ class Reserve:
         self._path = path
 
     async def write(self, path: str, content: bytes) -> None:
-        """Write ``content`` to ``path``, even if the disk is full.
+        """Write ``content`` to ``path``, using reserved space if the disk is full.
 
         On a full disk, this deletes the reserve file, which only holds spare space, and retries
         once. A missing reserve file is created afterwards if there is room.
@@ -100,7 +100,11 @@ class Reserve:
 
 
 async def try_lock(path: str) -> FileLock | None:
-    """Lock a file exclusively. Return None if it is locked already, even by this process."""
+    """Lock a file exclusively, creating it if needed.
+
+    Return None if it is locked already, even by this process, or if its last holder has just
+    deleted it.
+    """
     try:
         lock = FileLock(_private(path, os.O_RDWR | os.O_CREAT))
         try:

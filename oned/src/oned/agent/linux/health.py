@@ -81,7 +81,10 @@ class _Health:
         )
 
     async def version(self, program: str) -> str:
-        """Return the first line of a program's ``--version``, or "" if it is not installed."""
+        """Return the first line of a program's ``--version``, or "" if it is not installed.
+
+        If the program fails, return its error message.
+        """
         if not programs.is_installed(program):
             return ""
         try:  # Without setpriv, which may be the program that is too old.

@@ -73,7 +73,8 @@ class Meter:
 def parse(domstats: str) -> dict[str, DomainUsage]:
     """Return the counters by domain name, from the output of ``virsh domstats``.
 
-    A busy domain has incomplete counters, and is left out.
+    Only the first ``_DOMAINS_MAX`` domains are read. A busy domain has incomplete counters, and is
+    left out.
     """
     parts = re.split(r"^Domain: '(.*)'$", domstats, flags=re.MULTILINE)
     return {

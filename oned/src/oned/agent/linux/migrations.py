@@ -138,7 +138,9 @@ class _Migrations:
             await asyncio.sleep(_EXIT_POLL_SECONDS)
 
     async def progress(self, uuid: str) -> Progress | None:
-        """Return a migration's progress, or None if the domain is missing or has no migration."""
+        """Return the progress of a domain's job, such as a migration; None if it is missing or
+        has no job.
+        """
         try:
             stats = _numbers(await _ask("domjobinfo", uuid, "--rawstats"))
         except Failed as error:

@@ -277,8 +277,8 @@ class _Restic(_Server):
 
         A ``path`` overrides the repository's own path.
 
-        If the repository is locked, remove stale locks and raise ``Unavailable``, so that the
-        caller retries.
+        If the repository is locked, try to remove stale locks, and raise ``Unavailable`` so that
+        the caller retries.
         """
         settings = [it for it in self._repository["options"] if not it.startswith(_PRUNING)]
         settings += ["--no-cache", "--quiet", "--password-file=/proc/self/fd/0"]

@@ -64,8 +64,8 @@ class _Flows:
     async def _converge(self, ruleset: Ruleset, lock: Lock, max_age_seconds: float) -> None:
         """Make the bridge's flows and patch ports match a rule set, replacing OpenNebula's flows.
 
-        This is skipped if nothing has changed since a call within ``max_age_seconds``. Flows come
-        before ports: if they cannot be loaded, a running guest stays as it is.
+        This is skipped if it was done within ``max_age_seconds``, and nothing has changed since.
+        Flows come before ports: if they cannot be loaded, a running guest stays as it is.
         """
         ports = await Ports.read(self._bridge)
         numbers = ports.numbers(ruleset["ports"])

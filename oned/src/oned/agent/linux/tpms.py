@@ -71,10 +71,12 @@ class _Tpms:
             await files.remove(_lock_path(socket))
 
     async def fault(self, datastores: str) -> str:
-        """Return why the installed emulator does not work; "" if it works or none is installed.
+        """Return why the installed emulator does not work; "" if it works, or swtpm or virsh is
+        missing.
 
         This starts a trial emulator with its state below ``datastores``, unless one has worked
-        since the installation last changed.
+        since the installation last changed. If no trial is possible, as when libvirt does not
+        answer, the last verdict is returned, or "" if there is none.
         """
         if not (programs.is_installed("swtpm") and programs.is_installed("virsh")):
             return ""

@@ -34,9 +34,9 @@ class DomainMove:
     async def run(self) -> None:
         """Live-migrate the domain, after aborting any earlier migration of it that still runs.
 
-        On success, the handover is recorded, and the guest is resumed on the target unless its
-        volumes must change hosts first. Call ``settle`` afterwards, even after an error, to clean
-        up and learn where the VM is.
+        On success, this records the handover, and tries to resume the guest on the target unless
+        its volumes must change hosts first. Call ``settle`` afterwards, even after an error, to
+        clean up and learn where the VM is.
         """
         for volume in storage.volumes(self._attempt, self._work["machine"]):
             self._stays_paused |= await volume.moves_while_paused()
@@ -73,9 +73,9 @@ class DomainMove:
         """Run libvirt's migration, report its progress, and record the handover once the guest has
         moved.
 
-        The guest is then resumed through ``peer``, the connection to the target, unless its volumes
-        must change hosts first. If the migration stalls, times out or is cancelled by a later
-        order, abort it and raise the error.
+        Then try to resume the guest through ``peer``, the connection to the target, unless its
+        volumes must change hosts first. If the migration stalls, times out or is cancelled by a
+        later order, abort it and raise the error.
         """
         files = self._handover.marker, self._handover.receipt
         devices = list(self._work["mirrors"])

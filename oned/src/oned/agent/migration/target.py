@@ -132,9 +132,10 @@ async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
 
 
 async def _is_ours(attempt: Attempt, work: Receive | Arrival) -> bool:
-    """Return False if the directory has files of this VM that this migration did not create.
+    """Return True if this migration may fill or delete the VM's directory on this host.
 
-    Those may be the only copy. Otherwise return True.
+    Return False if the VM owns the directory, and it lacks this migration's marker but has visible
+    files or another migration's marker. Those files may be the only copy.
     """
     directory = work["machine"]["directory"]
     if not await directories.is_owned(attempt, directory):
