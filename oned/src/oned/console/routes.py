@@ -157,7 +157,9 @@ class Console:
             return json_response(await viewer.charged(submits.describe(viewer, filled)))
 
     async def _submit_form(self, request: web.BaseRequest) -> web.Response:
-        """Carry out the posted form, catch up with the leader, and respond with the result."""
+        """Carry out the posted form, try to catch up with the leader, and respond with the
+        result.
+        """
         viewer = await self._logins.viewer(request)
         result = await submits.carry_out(viewer, await guards.read_json(request, submits.Submit))
         with suppress(StorageError):

@@ -123,7 +123,8 @@ class SecondFactors:
 
         A second call then uses up a recovery code for all zones, and its verdict is returned. In a
         federation that supports it, a right TOTP code gets that call too, but stays right if the
-        master zone is unavailable. Other errors raise ``Failure``.
+        call fails for any reason except authentication, since the master zone may be unavailable.
+        Other errors raise ``Failure``.
         """
         services = self._services
         verdict = Verdict(await viewer.write("one.user.checkcode", code))

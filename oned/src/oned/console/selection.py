@@ -228,7 +228,8 @@ class Selection:
     async def _values(self, column: Column, ids: list[int]) -> dict[int, Any]:
         """Return a column's value by ID for those of the objects that still exist.
 
-        Values that are the same for all users come from the shared cache, or are added to it.
+        Values that are the same for all users come from the shared cache, or are added to it. Pass
+        only IDs that the user may see: a cached value is returned without a check.
         """
         listing = self._listing
         cached = dict[int, Any]()

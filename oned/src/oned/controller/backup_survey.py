@@ -196,7 +196,8 @@ class Survey:
         ``answer``.
 
         ``name`` is the backup's source, or for a listing the last key of the previous page. Raises
-        ``Failure`` if the host reports an error or the answer is invalid.
+        ``Failure`` if the result has no valid details, as after an error on the host, and
+        ``Unreachable`` if none arrives.
         """
 
         def build_query(call: Call) -> tuple[Target, SurveyBackups]:

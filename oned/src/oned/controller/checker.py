@@ -164,10 +164,11 @@ class Checker:
     async def _check_now(self, request: Request) -> Outcome:
         """Check the requested host, after testing a new SSH login to it.
 
-        For a registered host, this fetches a new monitoring report, stores the findings and
-        restarts the automatic rechecks. The returned outcome lists only the skipped tests. A
-        negative ID means a machine that only a datastore names: its findings are returned, not
-        stored. In both cases the connection is replaced if a new login has more Unix groups.
+        For a registered host, this asks for a new monitoring report and restarts any automatic
+        rechecks. If the host reports, it is checked and the findings are stored. The returned
+        outcome lists only the skipped tests. A negative ID means a machine that only a datastore
+        names: its findings are returned, not stored. In both cases the connection is replaced if a
+        new login has more Unix groups.
         """
         oid = request["id"]
         await self._is_loaded.wait()

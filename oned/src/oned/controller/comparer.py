@@ -205,7 +205,10 @@ class Comparer:
             await pause()
 
     async def _pursue(self, name: str) -> None:
-        """Survey a source until it is compared or deleted. Store errors, and retry with backoff."""
+        """Survey a source until it is compared or deleted, retrying with backoff.
+
+        The errors of the first attempts are stored, and later ones ever more rarely.
+        """
         pauses = iter(Backoff(*RETRY_SECONDS))
         for turn in count():
             if (source := comparison.source(self._reader, name)) is None:

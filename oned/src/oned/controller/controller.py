@@ -393,10 +393,10 @@ class Controller:
         await self._tasks.ended()
 
     async def _begin(self) -> None:
-        """Create and start the loops of this term, if the zone is active and its level supports
-        VMs.
+        """Create and start this term's loops, if the zone is active and its level supports VMs.
 
-        An inactive zone runs only its data migrations, and its activation once that has begun.
+        An inactive zone runs only its data migrations, unless it is a standby, and its activation
+        once that has begun.
         """
         reader = self._services.database.reader
         if self._term is None or levels.of(reader) < Level.VMS:

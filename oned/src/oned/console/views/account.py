@@ -165,7 +165,8 @@ class UserView(ObjectView):
         """Return what ``user`` owns, as one entry for each group that the objects belong to.
 
         An entry has the group's ID and name, and a text such as "2 VMs and 1 image". Returns None
-        for the viewer's own page (ID -1), or if the viewer may not manage the user.
+        if the query's ID is -1, which stands for the viewer, or if the viewer may not manage the
+        user.
         """
         if self.query.id == _SELF or not call.may(access.needs(Right.MANAGE, user, User.KIND)):
             return None

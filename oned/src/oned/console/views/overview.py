@@ -101,10 +101,10 @@ class OverviewView(Paced):
         }
 
     async def _shared_hardware(self) -> Json:
-        """Return the CPU, memory and storage totals of the hosts and datastores that the user sees.
+        """Return the CPU, memory and storage totals from ``_hardware``, cached for administrators.
 
-        Administrators all see the same totals, and share a cached result. With 1,250 hosts,
-        computing it takes most of the view's time.
+        Administrators all see the same totals, and share one result. With 1,250 hosts, computing it
+        takes most of the view's time.
         """
         viewer = self.viewer
         cache = self.shared.cache
@@ -117,7 +117,8 @@ class OverviewView(Paced):
     async def _hardware(self) -> Json:
         """Return the CPU, memory and storage totals of the visible monitored hosts and datastores.
 
-        ``has_datastore`` says whether an image datastore has reported its space.
+        Backup datastores do not count, nor do the disks of hosts whose system datastores are all
+        shared. ``has_datastore`` says whether an image datastore has reported its space.
         """
         hosts: dict[int, _Host] = await self._lists["hosts"].values(_host)
         datastores = await self._lists["datastores"].values(_datastore)

@@ -116,8 +116,8 @@ class VmView(_OfVm):
 def placement(found: etree._Element) -> Json:
     """Convert the scheduler's XML explanation, as from ``one.vm.why``, into a dict.
 
-    It has the ``best`` host's ID or None, the ``suitable`` hosts, the ``excluded`` ones grouped by
-    reason, and ``notes``.
+    It has the ``best`` host's ID or None, the ``suitable`` hosts, and ``notes``. For each reason,
+    ``excluded`` counts the hosts and lists the first ``NAMES_FOR_A_REASON``.
     """
     by_reason: dict[str, list[Json]] = defaultdict(list)
     for host in found.iterfind("HOST"):

@@ -115,7 +115,8 @@ class LoginDriver(Driver, Protocol):
     ) -> Connection:
         """Connect to a host and send it the leader token, like ``Driver.connect``.
 
-        ``on_quiet`` is called within four seconds if the host stops answering.
+        ``on_quiet`` is called if the host stops answering: within four seconds, with the default
+        timeouts.
         """
         ...
 

@@ -289,8 +289,7 @@ class AgentConnection:
         self._fail(lambda: Unreachable(self._lost(reason)))
 
     def _fail(self, failure: Callable[[], Unreachable]) -> None:
-        """Abort the channel and its tasks, and make each call raise a new exception from
-        ``failure``.
+        """Abort the channel and its tasks, and make waiting and later calls raise ``failure()``.
 
         Does nothing if the connection has already failed.
         """

@@ -48,7 +48,7 @@ class SshDriver:
     ) -> Connection:
         """Start the agent on a host and send it the leader token, or raise ``Unreachable``.
 
-        ``on_quiet`` is called whenever the answer to a ping is late.
+        ``on_quiet`` is called whenever the agent stays silent for too long after a ping.
         """
         await self.prepare()
         assert self._launcher is not None

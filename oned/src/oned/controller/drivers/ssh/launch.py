@@ -80,7 +80,7 @@ class Launcher:
     ) -> AgentConnection:
         """Log in, start the agent and send it the leader token, or raise ``Unreachable``.
 
-        ``on_quiet`` is called whenever the answer to a ping is late.
+        ``on_quiet`` is called whenever the agent stays silent for too long after a ping.
         """
         ssh = await self._login.connect(host)
         try:
