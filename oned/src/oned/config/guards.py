@@ -59,7 +59,8 @@ def read_lists(
 
     They are read from the settings ``<resource><suffix>``, such as VM_RESTRICTED_ATTR, in
     oned.conf's ``attributes``. A resource without that setting keeps its ``defaults``, and a
-    setting with only an empty value gives an empty list. Mistakes are added to ``findings``.
+    setting with only an empty value gives an empty list. Mistakes are added to ``findings``. A list
+    with a malformed or misspelled line keeps its default entries too.
     """
     if not any(resource + suffix in attributes for resource in RESOURCES):
         return dict(defaults)

@@ -237,8 +237,8 @@ class _Reader:
         """Return a setting's ``text`` without stray quotes and spaces, and warn about likely
         mistakes.
 
-        Secrets, and double-quoted paths and free text, are returned unchanged, because a working
-        setup may depend on those characters.
+        Secrets are returned unchanged, and so are absolute paths and free text in double quotes,
+        because a working setup may depend on those characters.
         """
         kind = item.metadata[METADATA].kind
         stripped = bare(text)
@@ -333,7 +333,10 @@ def _check(config: Config, reader: _Reader) -> None:
 
 
 def _check_ports(config: Config, reader: _Reader) -> None:
-    """Raise ``ConfigError`` if two of the API, peer, admin, federation and shared ports clash."""
+    """Raise ``ConfigError`` if two of the API, peer, admin, federation and shared ports clash.
+
+    The federation port counts only if the file sets it.
+    """
     taken = {config.port: "PORT"}
     sections = [("PEER", config.peer.port), ("ADMIN", config.admin.port)]
     if reader.given("FEDERATION", "PORT"):  # A file of 0.3 may use the default for another port.

@@ -73,7 +73,8 @@ def describe(call: Call, found: PoolObject, access: Access | None = None) -> lis
     check that the user may manage the object, so do that first.
 
     Only administrators may read ACL rules. So a tenant learns which of their own groups may use the
-    object, and whether others may, but not who they are or which rule or VDC allows it.
+    object, and whether its group or that group's administrators may. Anybody else is not named, and
+    neither is the rule or VDC that allows it.
     """
     audience = of(call, found, access)
     if not call.caller.is_admin:

@@ -98,7 +98,11 @@ def own_groups(call: Call, found: PoolObject) -> set[int]:
 
 
 def _references(call: Call, found: PoolObject) -> Iterator[_Reference]:
-    """Yield a network's or VM template's direct references. Other objects have none."""
+    """Yield a network's or VM template's direct references. Other objects have none.
+
+    Of a network's security groups, only the first ``REFERENCES_MAX`` are examined, and deleted ones
+    are left out.
+    """
     if isinstance(found, Network):  # A NIC does not get a group that was deleted.
         parts: list[checks.Values] = [
             found.template,

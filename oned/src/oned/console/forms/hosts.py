@@ -95,9 +95,10 @@ class Flush(Disable):
         return flushes.notes(self.viewer, await flushes.obstacles(self.viewer, self.id))
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Mark each VM of the host ``answer`` for rescheduling. Return notes on those that stay.
+        """Mark the VMs of the host ``answer`` for rescheduling. Return notes on those that stay.
 
-        A VM that cannot move yet is marked too, so that it leaves once it can.
+        A VM for which no host fits yet is marked too, so that it leaves once it can. If the API
+        refuses to mark a VM, that only adds a note.
         """
         staying = await self.viewer.charged(flushes.obstacles(self.viewer, answer))
         for vm_id in self.viewer.document("one.host.info", answer).findall("VMS/ID"):
