@@ -163,7 +163,7 @@ async def _write_known_hosts(kube: KubeReader, secret: Manifest, lines: Sequence
 
 
 async def _refresh_pods(kube: KubeReader, namespace: str, zone: str, version: str) -> None:
-    """Annotate the zone's pods with the Secret's version, so that they see it immediately.
+    """Annotate the zone's pods with the Secret's version, so that they see it sooner.
 
     The kubelet updates the volumes of an unchanged pod only after a minute. Without permission to
     patch pods, print a notice.

@@ -136,9 +136,9 @@ def _show_a_copy(databases: list[ServerReport], *, is_at_home: bool) -> bool:
     """Return True if ``databases``, the reports of servers with a database, prove the zone a copy.
 
     ``is_at_home`` is False if all these servers list another OneZone's pods as their members. Then
-    it is proof that a server is fenced, or has several members. If ``is_at_home`` is True, the only
-    proof is a server that reports the zone as inactive. So foreign certificates alone never stop a
-    zone that already runs here.
+    the proof is a server that is fenced or lists several members. If ``is_at_home`` is True, the
+    only proof is a server that reports the zone as inactive. So foreign certificates alone never
+    stop a zone that already runs here.
     """
     if is_at_home:
         return any(report.activation == "inactive" for report in databases)

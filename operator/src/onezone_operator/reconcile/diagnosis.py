@@ -28,8 +28,8 @@ class Finding:
 def explain(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Finding:
     """Return the zone's health as shown to users, with a sentence that explains it.
 
-    A new zone is NotBootstrapped, and a hibernated one without a leader is Hibernated, rather than
-    unhealthy.
+    A new zone is NotBootstrapped, rather than unhealthy. A hibernated one is Hibernated, unless it
+    has a leader or a split brain.
     """
     if not is_bootstrapped(zone, observed):
         return Finding(Health.NOT_BOOTSTRAPPED, "The zone's database does not exist yet")

@@ -426,7 +426,8 @@ def _with_new_pod(observed: ObservedZone, server: str) -> ObservedZone:
 def _with_fence(observed: ObservedZone, server: str, *, is_fenced: bool) -> ObservedZone:
     """Return the facts with a server's pod fenced (cut off from the zone) or unfenced.
 
-    A fenced leader gives up leadership. An unfenced server's return to the zone is not simulated.
+    A fenced leader transfers leadership if there is another voter. An unfenced server's return to
+    the zone is not simulated.
     """
     pods = tuple(
         replace(pod, is_fenced=is_fenced) if pod.name == server else pod for pod in observed.pods

@@ -225,7 +225,8 @@ def _with_companions(zone: OneZone, observed: ObservedZone, rest: Rest, now: dat
 def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     """Choose the next step for a zone's objects and servers, once its oned.conf is chosen.
 
-    The planners are tried in order of priority, and the first step wins.
+    The planners are tried in order of priority. The first step wins, except that most refused steps
+    are skipped, and waits for volumes, a rollout or certificates let some later changes go first.
     """
     blocked = find_blocked(zone, observed)
     if blocked is not None:

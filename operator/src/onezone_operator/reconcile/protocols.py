@@ -55,7 +55,8 @@ class Stage:
 def choose_stage(zone: OneZone, observed: ObservedZone, now: datetime) -> Stage:
     """Return the value that ``status.tls`` should have now, and any wait that holds it back.
 
-    It is at most one stage closer to ``spec.tls``. A zone without pods or StatefulSet skips the
+    It moves towards ``spec.tls`` by at most one stage. A status that is missing or contradicts the
+    pods is first derived from their template. A zone with neither pods nor a StatefulSet skips the
     stages.
     """
     wanted = zone.spec.tls.target
@@ -135,6 +136,8 @@ def _wait_for_certificate(zone: OneZone, observed: ObservedZone, now: datetime) 
     """Return a ``Wait`` if the API's certificate is missing or unusable, or else None.
 
     Followers and the operator verify the certificate, so a bad one would make every call fail.
+    Names and dates are not checked if the zone's own CA issues it, because the operator then
+    reissues it.
     """
     certificate = observed.api_certificate
     if (

@@ -146,7 +146,8 @@ def explain_refusals(zone: OneZone, observed: ObservedZone, step: Step, now: dat
     """Return a ``Wait`` that names a refusal in place of ``step``, or else ``step`` itself.
 
     The step is replaced if it is refused or needs a refused step, if it waits for a server whose
-    StatefulSet cannot create pods, or if it is ``Nothing`` while anything is refused.
+    StatefulSet cannot create pods, or if it is ``Nothing`` while anything is refused. A refused pod
+    or address counts only after ``GRACE``.
     """
     if isinstance(step, Nothing):
         return next(iter(_list_refusals(observed, now)), step)
@@ -158,7 +159,8 @@ def explain_refusals(zone: OneZone, observed: ObservedZone, step: Step, now: dat
 def judge_admission(zone: OneZone, observed: ObservedZone, now: datetime) -> dict[str, Verdict]:
     """Return ``{"Admitted": verdict}``, a status condition that is False while anything is refused.
 
-    Return {} if nothing is refused and the zone's status does not have that condition yet.
+    A refused pod or address counts only after ``GRACE``. Return {} if nothing is refused and the
+    zone's status does not have that condition yet.
     """
     if waits := _list_refusals(observed, now):
         messages = list(dict.fromkeys(wait.message for wait in waits))

@@ -89,11 +89,12 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdi
 
 
 def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) -> BackupReport:
-    """Return a report that either scheduled backups are failing, or gives the next one's deadline.
+    """Return a report that scheduled backups are failing, or else the next one's deadline.
 
     The deadline is the second scheduled time after the newest successful backup began, or after the
     oldest scheduled backup if none has succeeded. It lets the zone detect missed backups while the
-    operator is down. Without an active schedule, the report is empty.
+    operator is down. The report is empty without an active schedule, or without a backup to count
+    from. An invalid schedule counts as failing.
     """
     verdict = judge_backups(zone, observed, now)
     schedule = zone.spec.backup

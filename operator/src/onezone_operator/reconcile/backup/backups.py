@@ -51,7 +51,10 @@ def zone_backups(zone: OneZone, observed: ObservedZone) -> tuple[OneZoneBackup, 
 
 
 def active_backup(zone: OneZone, observed: ObservedZone) -> OneZoneBackup | None:
-    """Return the running backup, or else the oldest pending one."""
+    """Return the running backup, or else the oldest pending one, or None.
+
+    Backups that are being deleted are ignored.
+    """
     unfinished = [
         backup
         for backup in zone_backups(zone, observed)
@@ -64,7 +67,10 @@ def active_backup(zone: OneZone, observed: ObservedZone) -> OneZoneBackup | None
 def plan_waiting_backup(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """If the zone has no quorum, plan to write that to the status of the next pending backup."""
+    """If the zone has no quorum, plan to write that to the status of the next pending backup.
+
+    Return None while a backup is running, or if the status already says so.
+    """
     backup = active_backup(zone, observed)
     if diagnosis.is_quorate or backup is None or backup.is_started:
         return None
@@ -90,8 +96,8 @@ def plan_backups(
 def plan_deposit(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Plan to update the encrypted copy of the spec that servers add to sealed backups.
 
-    Return None if that copy, the *deposit*, is current or not needed, or while a backup's Job is
-    using it.
+    Return None if that copy, the *deposit*, is current or not needed, before the StatefulSet
+    exists, or while a backup's Job is running.
     """
     if zone.spec.sealing is None or observed.sealing.has_deposit or observed.statefulset is None:
         return None
@@ -337,11 +343,12 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
 
 
 def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Return the next step that deletes the oldest expired scheduled backup, or None.
+    """Return the next step that deletes an expired scheduled backup, oldest first, or None.
 
     With deletionPolicy Delete, a Job first deletes its file, and a later step deletes the
-    OneZoneBackup. Backups that an unfinished task refers to are kept. Nothing is deleted without an
-    active schedule, or while the operator's clock disagrees with the zone's.
+    OneZoneBackup. If the Job fails, that backup is skipped until the Job expires. Backups that an
+    unfinished task refers to are kept. Nothing is deleted without an active schedule, or while the
+    operator's clock disagrees with the zone's.
     """
     schedule = zone.spec.backup
     if schedule is None or schedule.schedule is None or schedule.suspend:

@@ -82,8 +82,8 @@ def kept(
 ) -> frozenset[str]:
     """Return the names of the successful scheduled backups that ``retention`` keeps.
 
-    The newest verified backup is always included. The daily and weekly rules count only days and
-    weeks that have a backup, so nothing expires when backups stop.
+    The newest verified one among them is always included. The daily and weekly rules count only
+    days and weeks that have a backup, so nothing expires when backups stop.
     """
     try:
         zone: ZoneInfo | None = ZoneInfo(time_zone)

@@ -295,8 +295,9 @@ def _choose_server(
 ) -> str:
     """Return the name of the server to rebuild on.
 
-    Unless the task names one, it is the one with the newest log for RecoverQuorum, and the first
-    server for Restore.
+    Unless the task names one, it is the first server for Restore. For RecoverQuorum, it has the
+    newest log of the answering voters with a usable database. In a closed copy, non-voters count
+    too.
     """
     if task.spec.server is not None:
         return task.spec.server

@@ -57,8 +57,9 @@ def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
 def source_of_task(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> Source | None:
     """Return the backup or archive that a OneZoneTask restores.
 
-    Return None if it names none, or its backup has not succeeded. A URL in spec.location is read
-    through the zone's own backup storage, if that is of the same kind (S3 or volume).
+    Return None if it names none, if its backup has not succeeded, or if it asks for the archive of
+    a zone without spec.archive. A URL in spec.location is read through the zone's own backup
+    storage, if that is of the same kind (S3 or volume).
     """
     key = task.spec.recovery_key_secret_ref
     if task.spec.backup_ref is not None:

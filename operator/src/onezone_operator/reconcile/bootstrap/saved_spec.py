@@ -174,6 +174,7 @@ def _merge(spec: Manifest, stated: Manifest, saved: Manifest, parent: Path) -> M
     """Return ``spec`` with the ``saved`` value of each field that is not ``stated``, recursively.
 
     ``parent`` is the path of this section. A section that its author has disabled is left as it is.
+    So is a stated list, attribute of config, or field in ``_WHOLE``.
     """
     if "enabled" in stated and spec.get("enabled") is False:
         return spec

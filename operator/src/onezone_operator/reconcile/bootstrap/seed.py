@@ -140,8 +140,8 @@ def _plan_authority(zone: OneZone, observed: ObservedZone) -> Step:
 def _plan_credentials(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Plan to create the Secret with oneadmin's credentials, or to correct its owner reference.
 
-    If the spec names the user's own Secret, only return a ``Wait`` while that is missing or
-    unusable.
+    If the spec names the user's own Secret, plan no change: return a ``Wait`` while that is missing
+    or unusable, and otherwise None.
     """
     reference = zone.spec.credentials_secret_ref
     if reference is not None:

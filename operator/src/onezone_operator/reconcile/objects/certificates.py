@@ -71,7 +71,8 @@ def plan_peers_certificates(
     """Plan to issue missing or expiring certificates for the first ``servers`` servers.
 
     The step also updates the trusted CAs and the key that encrypts attributes. Return None if all
-    are current, or a ``Wait`` if the CA has expired.
+    are current, or a ``Wait`` if the CA has expired. Expiry is ignored while the operator's clock
+    disagrees with the zone's.
     """
     assert observed.authority is not None
     wanted = [naming.server_name(zone.name, ordinal) for ordinal in range(servers)]
@@ -130,7 +131,10 @@ def plan_api_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -
 
 
 def plan_certificate_request(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to apply the cert-manager Certificate, if the spec needs one and it differs."""
+    """Plan to apply the cert-manager Certificate, if the spec needs one and it differs.
+
+    Return None if cert-manager is not installed, or another controller keeps reverting the object.
+    """
     if zone.spec.tls.issuer_ref is None or observed.lacks_cert_manager:
         return None
     manifest = build_certificate(zone, _hosts(zone, observed))

@@ -20,9 +20,10 @@ def plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest]
     """Return the step that applies the ``wanted`` manifests whose live objects differ, or None.
 
     The step skips objects that another controller keeps reverting, and an optional console object
-    that belongs to someone else. It also skips those that Kubernetes has refused, and workloads
-    that need a refused ConfigMap or NetworkPolicy. If nothing else remains, it applies one refused
-    object, so that no caller assumes that everything is written.
+    that belongs to someone else. It also skips those that Kubernetes has refused, workloads that
+    follow a refused ConfigMap in ``wanted``, and new workloads that follow a refused NetworkPolicy.
+    If nothing else remains, it applies one refused object, so that no caller assumes that
+    everything is written.
     """
     differing: list[Manifest] = []
     reasons: list[str] = []
