@@ -122,7 +122,10 @@ def is_read_only(reader: Reader) -> bool:
 
 
 def advice(reader: Reader) -> str:
-    """Return a message on why the zone is read-only and how to end that, or "" if it is not."""
+    """Return a message on why the zone is read-only, and how to end that.
+
+    Return "" unless the zone is a standby, or has handed over to one.
+    """
     zone = membership.zone_id(reader)
     if has_handed_over(reader):
         return (

@@ -97,9 +97,12 @@ class _Watch:
         self._tasks.pop(self, None)
 
     def check_client(self) -> bool:
-        """Return False if the client is gone, and close its connection. Otherwise return True.
+        """Return False if the client is known to be gone, and close its connection.
 
-        A client that has sent a FIN may still be waiting, so it is probed at doubling intervals.
+        Otherwise return True.
+
+        The first call only tests whether the transport is closing; later ones poll the socket. A
+        client that has sent a FIN may still be waiting, so it is probed at doubling intervals.
         """
         transport = self._connection.transport
         if transport is None or transport.is_closing():

@@ -16,11 +16,12 @@ _PROBE_ADDRESSES = {socket.AF_INET: ("192.0.2.1", 9), socket.AF_INET6: ("2001:db
 
 
 def located(environment: Environment, config: Config, registered: str = "") -> Environment:
-    """Return the environment with an endpoint that other machines can reach.
+    """Return the environment with the endpoint that other machines should use.
 
     The first choice is the configured endpoint. The second is the one ``registered`` in the zone,
-    if it belongs to this machine. The last is a specific IPv6 listen address, or else the source
-    address of the default route. A default peer address is changed along with the endpoint.
+    if it belongs to this machine. Then follow a specific IPv6 listen address, the source address of
+    the default route, and the server's name. A default peer address is changed along with the
+    endpoint.
     """
     if environment.is_located:
         return environment

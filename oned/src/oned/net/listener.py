@@ -50,7 +50,10 @@ _log = structlog.get_logger()
 
 
 def raise_descriptor_limit() -> int:
-    """Raise the soft limit of open files towards ``DESCRIPTORS_WANTED``, and return the limit."""
+    """Raise the soft limit of open files towards ``DESCRIPTORS_WANTED``, and return the limit.
+
+    If there is no limit, return ``DESCRIPTORS_WANTED``.
+    """
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = DESCRIPTORS_WANTED if hard == resource.RLIM_INFINITY else min(hard, DESCRIPTORS_WANTED)
     if soft != resource.RLIM_INFINITY and soft < wanted:

@@ -188,12 +188,13 @@ class Quotas:
         """Replace the limits of each item and key that ``template`` names, and return warnings.
 
         An omitted metric gets the default limit. It is unlimited where there is no default: in a
-        cluster quota, and if ``default`` says that these are the zone's defaults. An entry that
-        limits nothing is removed. ``is_cluster`` tells whether a cluster ID exists.
+        cluster quota, and if ``default`` says that these are the zone's defaults. An entry is
+        removed if all its limits are as if omitted. ``is_cluster`` tells whether a cluster ID
+        exists.
 
         Raises:
-            QuotaError: a limit is not a number, too low, or not allowed here; or the template adds
-                entries beyond ``ITEMS_MAX``.
+            QuotaError: a key or limit is invalid, a cluster is missing or already in another entry,
+                or the template adds entries beyond ``ITEMS_MAX``.
         """
         warnings = list(_TEMPLATE.warnings(template))
         before = self._items()

@@ -49,8 +49,8 @@ def take_owner(call: Call, template: Template) -> Caller:
 
 
 def check_stored(call: Call, source: PoolObject, extra: Template, *, is_trusted: bool) -> None:
-    """Raise ``Failure`` if the stored template ``source`` has an AS_UID or AS_GID that is not the
-    caller's.
+    """Raise ``Failure`` if the stored template ``source`` has an AS_UID or AS_GID other than 0 or
+    the caller's.
 
     Otherwise its author could get an object that was created with the rights of the caller's
     groups. The attribute is accepted if an administrator wrote it (``is_trusted``), if the caller's

@@ -72,7 +72,8 @@ def refresh_warnings(schema: Schema, template: Template) -> None:
 def warn(template: Template, *texts: str) -> None:
     """Append warnings to the template's TEMPLATE_WARNING, where they stay until its next update.
 
-    The methods that create or update the object also copy them to their reply.
+    Duplicates, and warnings beyond ``warnings.MOST``, are dropped. The methods that create or
+    update the object also copy the warnings to their reply.
     """
     if texts:
         lines = warnings.joined(template.get(warnings.ATTRIBUTE).splitlines(), texts)

@@ -45,7 +45,7 @@ def declare(model: type[PoolObject], noun: str, find: Finder) -> None:
 
 
 def shown(call: Call, model: type[PoolObject], body: str) -> str:
-    """Return an object's XML with a warning added for each unusable reference."""
+    """Return an object's XML with warnings added about its unusable references."""
     if not (lines := _lines(call, model, body)):
         return body
     parsed = model.parse(body)

@@ -36,8 +36,9 @@ def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
 def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
     """Raise ``Failure`` if ``new`` has an already encrypted value that ``old`` lacks at that path.
 
-    Administrators are exempt. A VM receives its context decrypted, so a user could otherwise read
-    another's secret by pasting its ciphertext into a VM's template.
+    Only values that this server can decrypt count, and administrators are exempt. A VM receives its
+    context decrypted, so a user could otherwise read another's secret by pasting its ciphertext
+    into a VM's template.
     """
     if call.caller.is_admin:
         return

@@ -250,7 +250,8 @@ def register_update(
         This checks rights, restricted attributes, the schema and the quota, encrypts secrets, and
         runs the ``UPDATED`` callbacks.
 
-        Restricted attributes that an ordinary user omits are kept, even in a replacement.
+        Restricted attributes that an ordinary user omits are kept, even in a replacement. That does
+        not apply to restricted items inside vectors.
         """
         required = right(call, "update") if right else resource.update_right
         target = call.load_authorized(resource.model, oid, required)

@@ -248,7 +248,10 @@ def following(last: Position | None, draft: Record, salt: str = "") -> Record:
 
 
 def append(reader: Reader, records: Sequence[Record]) -> list[Statement]:
-    """Return the statements that append records, and delete the oldest beyond the log's limits."""
+    """Return the statements that append records, and delete the oldest beyond the log's limits.
+
+    One call deletes at most ``_TRIMMED_MAX`` more records than it appends.
+    """
     total = sum(_number(row[2]) for row in reader.rows(*_HEAD()))
     statements = []
     for record in records:

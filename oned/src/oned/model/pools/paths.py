@@ -223,7 +223,11 @@ class BodyPath:
                 yield from self._walk(body, inner, depth + 1, last)
 
     def spans(self, body: str) -> Iterable[Span]:
-        """Return the spans of all elements at this path, in document order."""
+        """Return the spans of the elements at this path, in document order.
+
+        A self-closing element, such as ``<A/>``, counts only if the kind declares it as a single
+        child of the root.
+        """
         if self._is_top:
             return [span] if (span := self.first(body)) else []
         if len(self._openings) == 1 and self._openings[0] not in body:
@@ -320,7 +324,8 @@ class BodyPath:
     def substitute(self, body: str, old: str, new: str) -> str | None:
         """Return the body with ``old`` replaced once by ``new``, in the first element at this path.
 
-        Return None if ``old`` is not there.
+        Return None if ``old`` is not there. With a nested path, ``old`` may also match elsewhere in
+        the element of the first step.
         """
         at = body.find(old, start := self._start(body))
         closing = self._opening.replace("<", "</")

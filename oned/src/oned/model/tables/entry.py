@@ -106,7 +106,7 @@ def decode(data: bytes) -> Change:
     """Decode a log entry to its change, without any ``Stamp``.
 
     Raises:
-        NewerRelease: it has a newer format.
+        NewerRelease: its format is not ``FORMAT``.
         ValueError: the data is not a change.
     """
     try:

@@ -42,9 +42,8 @@ class Subject(NamedTuple):
 def subject(sql: str) -> Subject | None:
     """Return the table, column and parameter index that identify the row a statement writes.
 
-    Return None for any SQL but the INSERT, UPDATE and DELETE statements that servers generate.
-
-    All of them are made by ``oned.model.tables.rows``, and name the row in the same places.
+    Return None unless it is an INSERT, or an UPDATE or DELETE with a WHERE clause. The result is
+    only right for the statements that servers generate, which all name the row in the same places.
     """
     match sql.split():
         case ["INSERT", "INTO", table, first, *_]:

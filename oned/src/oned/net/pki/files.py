@@ -116,8 +116,9 @@ def _replace(path: Path, content: bytes, mode: int) -> None:
 def resolved(path: Path) -> Iterator[Path]:
     """Resolve ``path`` to a ``/proc/self/fd`` name, which cannot be redirected afterwards.
 
-    A symbolic link in another user's directory must point to a file of that user. Otherwise a
-    compromised daemon could make root read the CA's key for it, or write to /root/.ssh.
+    A symbolic link in another user's directory must point to a file of that user, unless that user
+    is root. Otherwise a compromised daemon could make root read the CA's key for it, or write to
+    /root/.ssh.
     """
     with contextlib.ExitStack() as stack:
 

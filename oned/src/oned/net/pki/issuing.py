@@ -62,8 +62,8 @@ def issue_server(
         The path of the certificate.
 
     Raises:
-        PeerError: an argument is invalid, or the directory belongs to another CA. Nothing was
-            changed.
+        PeerError: an argument is invalid, the CA cannot issue now, the directory belongs to another
+            CA, or a write fails. Only in the last case may files have changed.
     """
     key = create_key()
     text = sign_server(authority, name, hosts=hosts, key=key.public_key(), days=days)
@@ -116,8 +116,8 @@ def issue_api(
         The path of the certificate.
 
     Raises:
-        PeerError: an argument is invalid, or the directory belongs to another CA. Nothing was
-            changed.
+        PeerError: an argument is invalid, the CA cannot issue now, the directory belongs to another
+            CA, or a write fails. Only in the last case may files have changed.
     """
     key = create_key()
     text = sign_api(authority, hosts=hosts, key=key.public_key(), days=days)

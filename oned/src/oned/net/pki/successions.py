@@ -58,9 +58,10 @@ def endorse(directory: Path, former: Authority, successor: x509.Certificate) -> 
 def follow(
     trusted: Iterable[x509.Certificate], successions: list[Succession]
 ) -> list[x509.Certificate]:
-    """Return the ``trusted`` CAs, and all to which a chain of signed successions leads from them.
+    """Return the ``trusted`` CAs, and those to which a chain of signed successions leads from them.
 
-    The signatures are verified, so the successions may come from an untrusted source.
+    ``successions`` must be oldest first, and only the last ``KEPT`` count. The signatures are
+    verified, so the successions may come from an untrusted source.
     """
     known = list(trusted)
     for succession in successions[-KEPT:]:

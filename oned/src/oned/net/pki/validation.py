@@ -43,7 +43,8 @@ def read_server(
     This reports the cause locally. A failed handshake would only send a short alert to the peer.
 
     Raises:
-        PeerError: a file is missing, has expired or does not match the others.
+        PeerError: a file is missing, invalid, has expired or does not match the others, or the
+            certificate is not that of the server ``name``.
     """
     for path in (certificate_path, key_path, authority_path):
         if not path.exists():
