@@ -94,9 +94,10 @@ def shown(body: str) -> str:
 
 
 def server_fault(attributes: Mapping[str, str], zone: Zone) -> str | None:
-    """Return an error message if a new server's name or endpoints are missing, invalid or taken.
+    """Return an error message if a new server's attributes are unacceptable, or else None.
 
-    Return None if the server can be registered.
+    NAME and ENDPOINT are required, and no server of ``zone`` may have the same. ENDPOINT and the
+    optional ENDPOINT_PEER must be well-formed. The name's syntax is not checked.
     """
     for name in ("NAME", "ENDPOINT"):
         if not attributes.get(name):

@@ -54,7 +54,7 @@ def check_length(name: str) -> Flaw | None:
 
 
 def check_password(password: str) -> str | None:
-    """Return an error message if the password is empty, too long or contains whitespace.
+    """Return an error message if the password is empty, too long or contains ASCII whitespace.
 
     Return None for a valid password. The message never quotes the password.
     """
