@@ -26,7 +26,10 @@ class Checkpoints(Protocol):
         """Start a domain from a file, paused."""
 
     async def set_clock(self, uuid: str) -> None:
-        """Set the guest's clock to the host's time. Do nothing if it has no guest agent."""
+        """Try to set the guest's clock to the host's time.
+
+        Ignore errors, such as no guest agent.
+        """
 
 
 CHECKPOINTS = Facet[Checkpoints]("checkpoints")

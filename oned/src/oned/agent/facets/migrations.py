@@ -87,7 +87,9 @@ class Migrations(Protocol):
         """
 
     async def progress(self, uuid: str) -> Progress | None:
-        """Return a migration's progress, or None if the domain is missing or has no migration."""
+        """Return the progress of a domain's job, such as a migration; None if it is missing or
+        has no job.
+        """
 
     async def abort(self, uuid: str) -> None:
         """Ask libvirt to cancel a migration. Fails if there is none, or if it is too late."""

@@ -137,9 +137,9 @@ class Switched(Bridged):
                 await segment.tag(nic)
 
     async def clean(self, attempt: Attempt, nic: Nic) -> None:
-        """Remove the port of a filtered NIC whose tap is gone, then clean up the bridge.
+        """Try to remove the port of a filtered NIC whose tap is gone, then clean up the bridge.
 
-        The filter later removes the patch ports of such a tap.
+        The filter later removes the patch ports of such a tap, and its own port if that remains.
         """
         if await self._has_only_a_port(attempt, nic):
             await attempt.check()

@@ -56,7 +56,9 @@ class Survey:
         return findings
 
     async def interfaces(self, need: NetworkNeed, *, is_switch: bool = False) -> Interfaces:
-        """Return the state of a network's bridge, its ports, and its physical and VLAN devices."""
+        """Return the state of a network's bridge, its ports except taps, and its physical and
+        VLAN devices.
+        """
         inspect = self._host.inspect
         uplink = need["uplink"]
         bridge = await inspect(need["bridge"])

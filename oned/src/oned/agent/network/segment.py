@@ -218,7 +218,9 @@ class Segment:
     async def _set_mtu(self, link: Link, name: str) -> None:
         """Set the MTU of the bridge or tap ``name``, and of the link's VLAN or VXLAN device.
 
-        Without such a device, the bridge may be the host's own, so the MTU is only raised.
+        With such a device, it is the largest MTU of the bridge's links, as far as PHYDEV allows.
+        Without one, the bridge may be the host's own, so the MTU is only raised, and only for a
+        link whose MTU is above Ethernet's default.
         """
         bridge = self._bridge
         uplink = link["uplink"]

@@ -27,7 +27,10 @@ class Footprint(TypedDict):
 
 
 def parse(domain_xml: str) -> Footprint:
-    """Return the bridge and MAC address of each NIC in a domain's XML, and its console ports."""
+    """Return the bridge and MAC address of the NICs in a domain's XML, and its console ports.
+
+    A NIC without a ``<source>`` or ``<mac>`` is left out.
+    """
     domain = ET.fromstring(domain_xml)  # noqa: S314 - libvirt wrote it
     ports = (graphics.get("port", "") for graphics in domain.iterfind("devices/graphics"))
     return Footprint(

@@ -88,7 +88,7 @@ async def answer(mounts: Mounts, query: Survey) -> Result:
 
 
 async def _list_directories(mounts: Mounts, query: Survey, page: Page) -> list[str]:
-    """Return the paths of the VM directories in the datastores that ``query`` selects.
+    """Return the paths that are named like VM directories in the datastores that ``query`` selects.
 
     Unreadable datastores are added to ``page["errors"]``, and shared ones that were not asked for
     to ``page["unlisted"]``.
@@ -135,6 +135,8 @@ async def _list_directories(mounts: Mounts, query: Survey, page: Page) -> list[s
 async def _read_directory(system: System, path: str) -> Directory | None:
     """Return a VM directory's owner, record and file names, or None if ``path`` is not a VM's
     directory.
+
+    At most ``FILES_MAX`` files are listed. Hidden files and unfinished copies are left out.
     """
     names = await system.names(path)
     if not any(name in (OWNER, records.FILE) or name.startswith("disk.") for name in names):

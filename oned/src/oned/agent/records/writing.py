@@ -42,8 +42,8 @@ class Writer:
     async def answer(self, query: WriteRecords) -> Result:
         """Write a query's records and delete its obsolete detached ones, concurrently.
 
-        The result has the errors by directory, and the remaining detached records. One directory's
-        error does not affect the others.
+        The result has the errors by directory, and up to ``LISTED_MAX`` remaining detached records
+        in the query's datastores. One directory's error does not affect the others.
         """
         steps = {deposit["directory"]: self.write(deposit) for deposit in query["deposits"]}
         for path in query["obsolete"]:
@@ -175,8 +175,8 @@ async def _prevails(system: System, directory: str, own_name: str, stamp: Stamp)
     """Return True if ``directory`` has no record newer than ``stamp``, either stored or being
     written.
 
-    This deletes the temporary files of other writers that are not newer. ``own_name`` is the
-    caller's temporary file, which stays.
+    This deletes the temporary files of other writers, until it meets a newer one of the same
+    history. ``own_name`` is the caller's temporary file, which stays.
     """
     for name in await system.names(directory):
         if name.startswith(_TEMPORARY) and name != own_name:

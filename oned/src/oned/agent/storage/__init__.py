@@ -122,7 +122,10 @@ class VmStorage:
         self.delete = directory.delete
 
     async def activate(self) -> None:
-        """Activate the VM's directory and volumes, and give libvirt any keys that it needs."""
+        """Activate the VM's directory and volumes.
+
+        Unless the domain is already on this host, also give libvirt any keys that it needs.
+        """
         attempt = self._attempt
         machine = self._machine
         await self._directory.activate()

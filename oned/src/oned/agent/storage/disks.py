@@ -84,7 +84,10 @@ async def remove_partial(system: System, target: Location, order_id: str = "") -
 
 
 async def require_unused(system: System, path: str) -> None:
-    """Raise ``Failed`` if QEMU on any host has the file locked."""
+    """Raise ``Failed`` if QEMU on any host has the file locked.
+
+    A symbolic link is not followed, and passes. So does a missing or unreadable file.
+    """
     if await system.facet(VOLUMES).is_in_use(path):
         raise Failed(
             f"{path} is in use by a guest, so it is kept. To find that guest,"
@@ -93,7 +96,10 @@ async def require_unused(system: System, path: str) -> None:
 
 
 async def delete(attempt: Attempt, path: str) -> None:
-    """Delete a disk and its unfinished copies. Raise ``Failed`` if a guest has it open."""
+    """Delete a disk and its unfinished copies. Raise ``Failed`` if a guest has it open.
+
+    If ``path`` is a symbolic link, only the link is deleted, even if its target is in use.
+    """
     system = attempt.system
     await require_unused(system, path)
     await attempt.check()

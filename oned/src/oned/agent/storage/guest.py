@@ -28,9 +28,10 @@ class Guest:
 
     @asynccontextmanager
     async def quiesced(self) -> AsyncIterator[None]:
-        """Freeze the guest's file systems during the block, if it has a guest agent.
+        """Try to freeze the guest's file systems during the block.
 
-        Without one, a copy is only crash-consistent.
+        If that fails, as without a guest agent, the block still runs, and a copy is only
+        crash-consistent.
         """
         try:
             with suppress(Failed, Unavailable):
@@ -43,7 +44,7 @@ class Guest:
         """Copy the disk into the existing file ``path``, which has the same size and backing file.
 
         The guest keeps running. The copy shows the disk as of the moment when copying ends, for
-        which the guest's file systems are frozen if it has a guest agent.
+        which the guest's file systems are frozen if possible.
         """
         attempt = self.attempt
         libvirt = self.attempt.system.facet(MIGRATIONS)

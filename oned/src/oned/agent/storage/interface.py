@@ -55,10 +55,12 @@ class Store(Protocol):
         """Raise ``Failed`` unless the directory is this VM's and no later epoch owns it."""
 
     async def activate(self) -> None:
-        """Take the VM's directory over for this placement, which permanently locks out earlier
-        ones.
+        """Take the VM's directory over for this placement.
 
-        Raises ``Failed`` if the directory is not this VM's, or a later placement owns it.
+        On shared storage, that permanently locks out earlier ones.
+
+        Raises ``Failed`` if the directory is not this VM's or, on shared storage, a later placement
+        owns it.
         """
 
     async def create(self, disk: Disk) -> None:
@@ -256,8 +258,8 @@ class Backend(ABC):
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
         """Return a result with a datastore's ``space``.
 
-        If the query lists the known VMs, the result also has ``orphans``: the names of data that
-        belongs to none of them.
+        If the query lists the known VMs, the result also has up to ``ORPHANS_MAX`` ``orphans``: the
+        names of other VMs' data, and of data that was renamed to ``*.aside-*``.
         """
 
     async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
@@ -300,7 +302,8 @@ class Backend(ABC):
         """Return the ``Content`` through which the data and snapshots of an image that no VM uses
         are changed.
 
-        Raises ``Failed`` if the volume at ``image`` belongs to another image or VM.
+        A backend that records owners raises ``Failed`` if the volume at ``image`` belongs to
+        another image or VM of this zone.
         """
 
     @asynccontextmanager

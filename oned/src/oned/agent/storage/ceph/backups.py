@@ -70,7 +70,11 @@ class RbdReplacement:
 
 
 async def restore_image(attempt: Attempt, work: Work, fetch: Fetch) -> None:
-    """Create an image from the chain that ``fetch`` downloads, unless the image exists."""
+    """Create an image from the chain that ``fetch`` downloads, unless it exists with the right
+    owner.
+
+    ``RbdImage.publish`` renames or refuses any other image of that name.
+    """
     image = RbdImage(attempt, work["volume"])
 
     async def write(name: str) -> None:

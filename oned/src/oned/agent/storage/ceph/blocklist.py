@@ -19,7 +19,10 @@ LIFETIME_SECONDS = 10 * 365 * 24 * 3600
 
 
 async def add(attempt: Attempt, work: Blocklist) -> Result:
-    """Blocklist the addresses in each cluster for ``LIFETIME_SECONDS``, or raise ``Failed``."""
+    """Blocklist the addresses in each cluster for ``LIFETIME_SECONDS``, or raise ``Failed``.
+
+    An existing entry is not renewed if at least half of that time remains.
+    """
     entries = list(map(_entry, work["addresses"]))
     if not (entries and work["clusters"]):
         raise Failed("The host has no known address, or no Ceph cluster, to be blocklisted in")

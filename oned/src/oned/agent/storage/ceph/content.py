@@ -65,7 +65,7 @@ class RbdContent:
 
     async def export(self, image: Location, snapshot: int | None) -> None:
         """Copy a snapshot, or for None the present content, to the standalone RBD image ``image``,
-        unless that exists.
+        unless that exists with the right owner.
 
         An interrupted revert is finished first. A running guest may be writing to the disk.
         """

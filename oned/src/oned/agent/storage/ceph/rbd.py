@@ -138,9 +138,9 @@ class RbdImage:
         """Create the image as ``disk`` describes it (a thin clone, a copy or empty), unless it
         exists with the right owner.
 
-        Another owner's image of this name is renamed first. A thin clone adds the snapshot ``BASE``
-        to its source if needed. A file system is built in a temporary file beside the local path
-        ``scratch``.
+        ``publish`` renames or refuses any other image of this name. A thin clone adds the snapshot
+        ``BASE`` to its source if needed. A file system is built in a temporary file beside the
+        local path ``scratch``.
         """
         cluster = self.cluster
         source = disk["source"]

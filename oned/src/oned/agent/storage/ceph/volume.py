@@ -39,8 +39,8 @@ class RbdVolume(Volume):
         self._prefix = f"{_EPOCH}{attempt.order['subject']}.{history}."
 
     async def create(self) -> None:
-        """Create the RBD image unless it exists or is used in place, take it over, and give libvirt
-        the key to open it.
+        """Create the RBD image unless the VM has it already or uses it in place, take it over, and
+        give libvirt the key to open it.
 
         A writable image that is used in place loses its snapshot for clones (``BASE``), which the
         guest's writes would outdate.
@@ -162,8 +162,8 @@ class RbdVolume(Volume):
 
         Raise ``Failed`` if a later placement owns it.
 
-        Except for a CD-ROM, this also registers a guard, which checks the epoch again before each
-        later change by this order.
+        Except for a CD-ROM, this also registers a guard, so that ``attempt.check`` checks this
+        image's epoch again. It replaces the guard of the RBD volume that was inspected before.
         """
         # One guard for all volumes: with one each, the cost would be quadratic in the disks.
         if not self._disk.get("is_cdrom"):

@@ -13,8 +13,8 @@ from oned.agent.storage.files.volume import data_path
 async def purge(attempt: Attempt, work: Work) -> Result:
     """Delete the internal qcow2 snapshots that ``work["system_snapshots"]`` lists for each disk.
 
-    A failure is only a warning in the result, because a damaged disk must still be saved or
-    deleted.
+    A disk that is no longer in the VM's directory is skipped. ``Failed`` is only a warning in the
+    result, because a damaged disk must still be saved or deleted.
     """
     result = Result(outcome="done")
     system = attempt.system

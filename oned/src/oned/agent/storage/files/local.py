@@ -44,9 +44,11 @@ class LocalStore:
             await snapshot_files.copy(self._attempt, image, copy, disk.get("snapshots", ()))
 
     async def delete(self, name: str) -> None:
-        """Delete the disk ``name`` and its snapshots, except those that the zone's database lacks.
+        """Delete the disk ``name`` and its snapshots, except snapshots that the zone's database
+        lacks.
 
-        Raises ``Failed`` if a guest has the disk open.
+        Raises ``Failed`` if a guest has the disk's own file open. A link's target is neither
+        checked nor deleted.
         """
         await self.require()
         await disks.delete(self._attempt, self.path(name))

@@ -51,9 +51,9 @@ class LvmBackend(Backend):
         """Return a result with a volume group's ``space``, and any warnings about its health as
         ``message``.
 
-        If the query lists the known VMs, the result also has ``orphans``: the disks of other VMs,
-        and volumes that were renamed to ``*.aside-*``. If this host lacks the group, measure the
-        query's ``fallback`` directory, or raise ``Failed`` if there is none.
+        If the query lists the known VMs, the result also has up to ``ORPHANS_MAX`` ``orphans``: the
+        disks of other VMs, and volumes that were renamed to ``*.aside-*``. If this host lacks the
+        group, measure the query's ``fallback`` directory, or raise ``Failed`` if there is none.
         """
         name = query["directory"]
         group = mounts.system.facet(LVM)(name)

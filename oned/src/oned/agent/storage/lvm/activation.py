@@ -88,8 +88,8 @@ async def finish_growth(handle: VolumeHandle, volume: Lv) -> Lv:
 async def deactivate(handle: VolumeHandle, found: Found | None = None) -> None:
     """Deactivate the volume and its snapshots on this host, and stop being their holder.
 
-    They stay active if a later placement on this host holds them. Stale devices are removed, even
-    if the volume has been deleted.
+    They stay active if a later placement on this host holds them. A thin pool stays held while
+    another volume in it is active. Stale devices are removed, even if the volume has been deleted.
     """
     found = await handle.group.volumes() if found is None else found
     if await handle.group.has_stand_in(handle.name) and not _is_kept(handle, found):

@@ -68,7 +68,7 @@ async def publish(handle: VolumeHandle, size_mb: int, write: Write | None) -> No
 async def begin(handle: VolumeHandle, size_mb: int, pool: str) -> str:
     """Create and activate a temporary volume, thin if there is a ``pool``, and return its name.
 
-    Abandoned copies of the volume are deleted first.
+    Unfinished copies of the volume that no other host holds are deleted first.
     """
     name = f"{handle.name}{PARTIAL}{handle.attempt.unique_name()}"
     async with handle.locked() as (group, listing):
@@ -176,9 +176,10 @@ async def delete(handle: VolumeHandle, disk: str = IMAGE) -> None:
     """Delete the volume with its snapshots and unfinished copies, and then its pool if that is
     empty.
 
-    A volume of another VM or image stays. Snapshots that the zone's database lacks are renamed and
-    kept. ``disk`` is the name under which the order lists the known snapshots. Raises ``Failed`` if
-    the volume is in use or has clones.
+    A volume of another VM or image stays, and so do unfinished copies and pools that another host
+    holds. Snapshots that the zone's database lacks are renamed and kept. ``disk`` is the name under
+    which the order lists the known snapshots. Raises ``Failed`` if the volume is in use or has
+    clones.
     """
 
     def doomed(found: Found) -> list[Lv]:

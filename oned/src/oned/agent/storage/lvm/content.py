@@ -90,7 +90,8 @@ class LvmContent:
         """Copy a snapshot, or for None the present content, to the standalone ``image``, unless
         that exists.
 
-        The image is a raw file or a logical volume. A running guest may be writing to the disk.
+        The image is a raw file or a logical volume. Another owner's volume of that name is renamed
+        or refused, as in ``allocation.is_published``. A running guest may be writing to the disk.
         """
         system = self._attempt.system
         async with self._active() as volume:
