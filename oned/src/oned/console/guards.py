@@ -36,7 +36,8 @@ HEADERS = {
 def check_origin(request: web.BaseRequest) -> None:
     """Raise ``Refusal`` unless the request comes from a page of the same host and port.
 
-    A request over TLS must also come from an HTTPS page.
+    That is the value of Host, or of a proxy's X-Forwarded-Host. A request over TLS must also come
+    from an HTTPS page. If X-Forwarded-Proto is present, it decides whether TLS was used.
     """
     headers = request.headers
     scheme, _, origin = headers.get("Origin", "").lower().partition("://")

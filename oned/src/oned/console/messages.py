@@ -43,7 +43,7 @@ _STATE = re.compile(rf"(?:(?<= state )|(?<= state is ))(?:{'|'.join(State.__memb
 
 
 def plain(message: str) -> str:
-    """Return a stored message without its date, and in the console's words."""
+    """Return a stored message without its date, in the console's words, and cut if it is long."""
     text = _DATE.sub("", message[:LENGTH_MAX]) + ("…" if len(message) > LENGTH_MAX else "")
     text = _SCHEDULED.sub(lambda match: f"The scheduled “{tasks.of_operation(match[1])}”", text)
     text = _ACTION.sub(lambda match: f"{tasks.of_operation(match[1].lower())}: ", text)
@@ -55,7 +55,10 @@ def plain(message: str) -> str:
 
 
 def time_of(message: str) -> int:
-    """Return the latest date prefix in a stored message as a Unix time; 0 if it has none."""
+    """Return the latest date prefix in a stored message as a Unix time; 0 if it has none.
+
+    Only the first ``LENGTH_MAX`` characters are searched.
+    """
     times = [0]
     for month, *numbers in _DATE.findall(message, 0, LENGTH_MAX):
         day, hour, minute, second, year = map(int, numbers)

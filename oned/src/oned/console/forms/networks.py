@@ -276,7 +276,10 @@ class EditNetwork(Form):
         return self.viewer.call().load_authorized(Network, self.id, Right.USE, lock=False)
 
     def fields(self) -> Iterator[Field]:
-        """Ask for mask, gateways and DNS, and for traffic filtering if the driver supports it."""
+        """Ask for mask, gateways and DNS, and for security groups if the network filters traffic.
+
+        On Open vSwitch, administrators are also asked whether it should filter.
+        """
         network = self.viewer.network(self.id)
         current = Template()
         for name in (*_OF_GUESTS, "DNS", _GROUPS):
@@ -347,7 +350,11 @@ class EditNetwork(Form):
                 raise Refused(name, spans[0].unreachable(gateway))
 
     def notes(self) -> list[str]:
-        """Return notes on a changed gateway that is unreachable, leased or inside a range."""
+        """Return notes on the gateway after a change: if it is unreachable, leased or in a range.
+
+        An IPv6 gateway is only checked for a lease or hold. Raises ``Refused`` if the IPv4 gateway
+        and mask are inconsistent.
+        """
         gateway6 = (
             types.IP.read(self.values["GATEWAY6"], None) if "GATEWAY6" in self.changed else None
         )

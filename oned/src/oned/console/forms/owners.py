@@ -70,8 +70,8 @@ class _NewOwner(Form):
     def owner_fields(self, uid: int, name: str, gids: Collection[int], now: str) -> Iterator[Field]:
         """Yield the fields for the new owner and the new group.
 
-        The new owner's primary group is proposed, unless they are already in all of the objects'
-        groups.
+        The new owner's primary group is proposed if it is among the options, unless they are
+        already in all of the objects' groups.
 
         Args:
             uid: the current owner's ID.

@@ -235,7 +235,10 @@ class _Share(Form):
         ]
 
     def _obstacles(self) -> Iterator[str]:
-        """Yield a note for each dependency that will stay unusable, and for bad references."""
+        """Yield a note for each dependency that will stay unusable, and for bad references.
+
+        Bad references are not reported if the object is to be shared with nobody.
+        """
         for dependency in self._lacking:
             if dependency in self._added:
                 continue

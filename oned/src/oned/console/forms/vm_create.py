@@ -132,7 +132,9 @@ class CreateVm(Form):
             yield vm_inputs.limited(field, question) if question else field
 
     def _extended(self, name: str, vectors: list[Vector]) -> list[Vector]:
-        """Return DISK or NIC vectors with the details of their images or networks added."""
+        """Return the first ``DISKS_MAX`` DISK or NIC vectors, with their images' or networks'
+        details.
+        """
         shown = Template()
         for vector in vectors[: attributes.DISKS_MAX]:
             shown.add(name, vector)
@@ -178,7 +180,10 @@ class CreateVm(Form):
         return [Vector({"IMAGE_ID": image_id})] if image_id.isdecimal() else []
 
     def _network_fields(self) -> Iterator[Field]:
-        """Yield a network selector for each of the template's NICs, or one if it has none."""
+        """Yield a network selector for each of the template's NICs, up to ``NICS_MAX``.
+
+        A template without NICs gets one selector.
+        """
         nics = self._devices("NIC")
         networks = network_options(self.viewer)
         for number, nic in enumerate(nics[: attributes.NICS_MAX] or [Vector()]):
@@ -210,7 +215,10 @@ class CreateVm(Form):
         return ["The VM will not be in a virtual network. You can attach one later."]
 
     async def forecast(self, call: ApiCall) -> list[str]:
-        """Dry-run the scheduler, and return a note with the reasons if no host can take the VM."""
+        """Dry-run the scheduler, and return a note with the reasons if no host can take the VM.
+
+        There is no note if the dry run itself fails.
+        """
         oid, name, _, extra = call.parameters
         with suppress(Failure):  # Only instantiate decides whether it is refused.
             preview = placement(await self.viewer.streamed("one.template.dryrun", oid, name, extra))
