@@ -194,7 +194,11 @@ class Firewalls:
         return paced.result
 
     async def _reconcile(self, host_id: int) -> None:
-        """Run a round after each change and periodically, until the host has no filtered NICs."""
+        """Send a host its rule set after each change and periodically, until it needs none.
+
+        That is when it is deleted, or has no filtered NICs and keeps no VM's filters after a
+        restore.
+        """
         firewall = self._hosts[host_id]
         while True:
             firewall.changed.clear()

@@ -13,7 +13,10 @@ INTERVAL_SECONDS = 1.0
 
 
 async def run(changes: Changes) -> None:
-    """Store the leaps of the clocks in the zone's tables, for as long as this server leads."""
+    """Store the leaps of the clocks in the zone's tables, for as long as this server leads.
+
+    Nothing is stored while the zone is disabled or a standby, or its level is too low.
+    """
     services = changes.services
     stored: object = ()  # A new leader checks once.
     while True:

@@ -93,7 +93,8 @@ class Monitor:
     def follow_host(self, oid: int, host: Host | None) -> None:
         """Cache a changed host (None if deleted), and start or stop monitoring it as needed.
 
-        A host in INIT, or with a new name or driver, is asked for a report immediately.
+        An offline host is not monitored. Any other is asked for a report immediately if it is in
+        INIT, or has a new name or driver.
         """
         former = self._watched[oid].host if oid in self._watched else None
         is_same = host and former and (former.name, former.vm_mad) == (host.name, host.vm_mad)
@@ -166,8 +167,9 @@ class Monitor:
     async def _watch(self, host: Host) -> None:
         """Process a host's reports until cancelled, and reconnect after each failure.
 
-        A failure is passed to the fencer, and marks the host as lost unless it soon reports again.
-        With an unsupported VM_MAD, this only stores that error.
+        A failure marks the host as lost unless it soon reports again. Only silence counts towards
+        fencing: a refused login, for example, does not. With an unsupported VM_MAD, this marks the
+        host as lost and returns.
         """
         oid = host.oid
         target = host.target

@@ -52,8 +52,9 @@ class Planner:
             self._tasks.start((TABLE, oid), partial(self._run, oid))
 
     async def _request_periodically(self) -> None:
-        """Request a new plan for each automated cluster at the DRS interval, if that is
-        positive.
+        """Request a new plan for each automated cluster at the DRS interval, if that is positive.
+
+        A disabled zone requests none.
         """
         while (seconds := self._services.config.scheduler.drs_interval_seconds) > 0:
             await asyncio.sleep(seconds)

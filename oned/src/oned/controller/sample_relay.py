@@ -195,8 +195,9 @@ class SampleRelay:
             self._channel.send(name, data)
 
     async def _save(self) -> None:
-        """Write the queued samples to the file, expire old ones, and set the time of the next
-        save.
+        """Write the queued samples to the file, expire old ones, and schedule the next save.
+
+        Samples of a kind whose expiration time is 0 are dropped instead.
         """
         now = self._services.now()
         kept = self._services.config.usage.expiration_seconds

@@ -135,8 +135,9 @@ class Scheduler:
     async def _try_next(self, backlog: Backlog) -> float:
         """Try to place the next VM of ``backlog``, in a batch with its owner's following VMs.
 
-        The elapsed time counts against the owner's fair share. Returns those seconds if the first
-        VM is still unplaced, and otherwise 0.
+        The VM is only dequeued if its entry is outdated or the zone is disabled. The elapsed time
+        counts against the owner's fair share. Returns those seconds if the first VM is still
+        unplaced, and otherwise 0.
         """
         now = self._changes.services.sources.now
         async with self._one_at_a_time:

@@ -238,7 +238,10 @@ class Federation:
             await asyncio.sleep(PROBE_SECONDS)
 
     async def _probe(self, zone: MemberZone, probe: Probe) -> None:
-        """Send a probe to a zone, and adopt any newer information in its reply. Ignore errors."""
+        """Send a probe to a zone, and adopt any newer information in its reply.
+
+        Expected errors, such as an unreachable zone, are ignored.
+        """
         # Zones need not reach each other, apart from a slave its master.
         with suppress(OnedError, Failure):
             reply = await self._peers.call(zone, probe, PROBE_SECONDS)

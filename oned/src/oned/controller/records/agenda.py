@@ -173,7 +173,7 @@ class Agenda:
 
 
 def _affects_records(table: str, before: Columns, after: Columns) -> bool:
-    """Whether a change of an object shows in the records of the VMs that use it."""
+    """Return True if a change of an object may show in the records of the VMs that use it."""
     kind = _REFERENCED[table]
     if kind is Image.KIND:
         return before["body"] != after["body"]
