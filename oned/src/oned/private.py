@@ -21,7 +21,7 @@ def begin() -> None:
 
 
 def mend(directory: Path) -> None:
-    """Remove group and other permissions from existing database files and snapshots."""
+    """Remove group and other permissions from database files and snapshots, ignoring errors."""
     for path in (file for pattern in _STATE for file in directory.glob(pattern)):
         with suppress(OSError):
             mode = path.lstat().st_mode
@@ -45,9 +45,9 @@ def give_back(database: Path) -> None:
 def give_back_credentials(var: Path) -> None:
     """Change the owner of a root-owned ``var/.one`` and its credentials to the owner of ``var``.
 
-    Does nothing unless run as root. The server's user controls ``var``, so links are not followed.
-    Errors are ignored, because the directory may be read-only, and the server reports a file that
-    it cannot read.
+    Does nothing unless run as root, or if the directory has another group or is world-writable. The
+    server's user controls ``var``, so links are not followed. Errors are ignored, because the
+    directory may be read-only, and the server reports a file that it cannot read.
     """
     with suppress(OSError), ExitStack() as stack:
         owner = var.stat()

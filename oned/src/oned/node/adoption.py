@@ -55,8 +55,9 @@ class Adoption:
     async def received(self, link: Link, adopt: Adopt) -> None:
         """Store the server ID that the frame assigns, or discard the database if it says so.
 
-        An outdated frame is ignored, as is one that does not come from the leader that it names. An
-        ID that conflicts with oned.conf, or cannot be stored, is logged as an error.
+        An outdated frame is ignored, as is one that does not come from the leader that it names. No
+        ID is stored while the database is unusable. An ID that conflicts with oned.conf, or cannot
+        be stored, is logged as an error.
         """
         state = self._replica.store.state
         fixed = self._fixed_id

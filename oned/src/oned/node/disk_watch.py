@@ -139,11 +139,11 @@ class DiskWatch(Probe[float]):
             )
 
     def _set_expectation(self, now: float, *, waited: float) -> None:
-        """Set ``core.sync_seconds`` to the time in which a majority, including this server, can
-        sync.
+        """Set ``core.sync_seconds`` to the sync time of a majority that includes this server.
 
-        This server's own time is ``waited``, the seconds of its current wait, or the duration of
-        its last sync if that was recent and longer.
+        The value is 0 if syncs are quick, and has an upper limit. This server's own time is
+        ``waited``, the seconds of its current wait, or the duration of its last sync if that was
+        recent and longer.
         """
         core = self._replica.core
         status = self._status

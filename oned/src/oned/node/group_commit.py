@@ -111,7 +111,7 @@ class GroupCommit:
         server has failed.
 
         Raises:
-            StorageError: the write failed, and changed nothing.
+            StorageError: the write failed.
         """
         if self._under_way is not None or self._paused or self._status.failed.done():
             return
@@ -155,7 +155,7 @@ class GroupCommit:
         """Finish a write after its sync: call ``written``, and schedule the next step.
 
         Also start a checkpoint or a log purge if one is due. If the sync (``done``) has failed,
-        report the error instead.
+        report the error instead. If the database has failed meanwhile, the write is not reported.
         """
         self._under_way = None
         now = self._now()
@@ -180,9 +180,9 @@ class GroupCommit:
     async def _checkpoint(self) -> None:
         """Checkpoint SQLite's write-ahead log if that is due.
 
-        Most of it is copied while writes continue, and they are paused for the rest. On a slow disk
-        they are paused for all of it. A storage error is passed to the ``database_failed``
-        callback.
+        Most of it is copied while writes continue, and they are paused for the rest, unless a
+        reader holds it back. On a slow disk they are paused for all of it. A storage error is
+        passed to the ``database_failed`` callback.
         """
         store = self._replica.store
         async with self._checkpointing:

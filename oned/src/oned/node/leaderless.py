@@ -56,7 +56,10 @@ class Leaderless:
         self._told = False
 
     def note(self, now: float) -> None:
-        """Log a missing leader, or its return. Called in each step."""
+        """On a voter, log that a leader has been missing for a while, and later its return.
+
+        Called in each step.
+        """
         core = self._replica.core
         if core.is_leading or core.leader_id != NO_SERVER:
             if self._told and self._since is not None:

@@ -66,7 +66,10 @@ def _greater(known: Remembered | None, new: Remembered) -> Remembered:
 
 
 def has_diverged(core: Raft, holds: Holdings) -> bool:
-    """Whether a peer has applied an entry that conflicts with this server's log."""
+    """Return True if a peer's last applied entry is known to conflict with this server's log.
+
+    An entry that was purged here cannot be compared, and gives False.
+    """
     applied = holds.applied
     term = core.log.term_at(applied.index)
     if term == applied.term:

@@ -200,7 +200,7 @@ class PeerHandler:
             link.send(self.hello(link.name))  # lets the peer detect its own rollback
 
     def link_closed(self, link: Link) -> None:
-        """Drop a closed connection's routes and calls, and report the peer to Raft as unreachable.
+        """Drop a closed connection's routes and calls, and report a member to Raft as unreachable.
 
         If the peer closed it because this server was removed from the zone, record that.
         """

@@ -120,7 +120,11 @@ class PendingProposals:
             await asyncio.wait(waiting)
 
     def append_to(self, core: Raft) -> None:
-        """Append all queued proposals to the log, or refuse them if this server does not lead."""
+        """Empty the queue, appending each proposal to the log or refusing it.
+
+        A proposal is refused if this server does not lead in its term, or is transferring
+        leadership. So is a membership change that is unsafe, or would overlap another.
+        """
         if not self._queue:
             return
         for batch in self._batches(core.term):

@@ -63,7 +63,8 @@ class Removal:
     def link_closed(self, link: Link) -> None:
         """If the peer closed ``link`` because this server was removed, mark this server as removed.
 
-        That writes a marker file beside the database, and calls the ``changed`` callback.
+        That writes a marker file beside the database, and calls the ``changed`` callback. Only an
+        accepted member that has applied more of the log than this server is believed.
         """
         hello = link.hello
         core = self._replica.core

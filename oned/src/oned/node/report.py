@@ -104,7 +104,7 @@ class Report:
         return Follower(core.log.last_index - progress.match, silence)
 
     def of_all(self) -> dict[str, Any]:
-        """Return ``/status``: see docs/reference/admin-api.md."""
+        """Return the Raft and database fields of ``/status``: see docs/reference/admin-api.md."""
         core = self._replica.core
         state = self._replica.store.state
         now = self._now()

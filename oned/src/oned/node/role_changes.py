@@ -69,10 +69,10 @@ class RoleChanges:
         self._noted: tuple[object, ...] = ()
 
     def note(self) -> None:
-        """Detect a change of role or leader, and report it to observers, the log and metrics.
+        """Record a change of role or leader. Called in each step.
 
-        Gaining or losing leadership also fails the pending reads and queued proposals. Called in
-        each step.
+        Observers are told when this server begins to serve as the leader, or to follow. Gaining or
+        losing leadership is logged, and fails the pending reads and queued proposals.
         """
         core = self._replica.core
         seen = core.role, core.term, core.leader_id, core.serving

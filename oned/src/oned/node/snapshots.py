@@ -112,7 +112,10 @@ class Snapshots:
     # --- as the leader -------------------------------------------------------------
 
     def reconcile(self) -> None:
-        """Start a stream to each connected server that needs a snapshot."""
+        """Start a stream to each connected member that needs a snapshot, and has no stream yet.
+
+        After a failed stream, a member is skipped for ``RETRY_SECONDS``.
+        """
         core = self._replica.core
         for server_id in core.snapshots_wanted():
             member = core.configuration.get(server_id)
@@ -191,8 +194,8 @@ class Snapshots:
         """Store a stream from byte ``offset`` on, install it, and return the log index reached.
 
         Raises:
-            PeerError: the snapshot is for another server, from an earlier term or damaged, or
-                another one is being received.
+            PeerError: the snapshot is for another server, from an earlier term, damaged or cannot
+                be installed; ``offset`` is wrong; or another one is being received.
         """
         if self._receiving.locked():
             raise PeerError("another snapshot is being received")

@@ -59,7 +59,11 @@ class Steps:
             self._loop.call_soon(self._begin)
 
     def schedule_at(self, deadline: float, now: float) -> None:
-        """Run a step at ``deadline`` at the latest. This replaces the previous deadline."""
+        """Run a step at ``deadline`` at the latest.
+
+        This replaces the previous deadline, unless that is earlier and more than
+        ``DISTANT_SECONDS`` away.
+        """
         if deadline == self._timer_at or now + DISTANT_SECONDS < self._timer_at < deadline:
             return
         if self._timer is not None:

@@ -83,7 +83,7 @@ class Exchange:
         return link is not None and not link.refused and not link.supports(FITNESS)
 
     def broadcast(self) -> None:
-        """Send this server's report to all connected members.
+        """Send this server's report to the accepted, connected members that can take it now.
 
         First drop the reports of former members, and the records of old leadership transfers.
         """

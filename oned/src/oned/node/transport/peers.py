@@ -226,7 +226,7 @@ class Peers:
         return [link for links in self._links.values() for link in links if link.hello is not None]
 
     def greet_again(self) -> None:
-        """Send all peers an updated handshake."""
+        """Send an updated handshake to each connected peer that is listed, or has sent its own."""
         for name, links in self._links.items():
             hello = self._events.hello(name)
             for link in links:
