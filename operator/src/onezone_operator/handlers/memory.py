@@ -70,11 +70,11 @@ class ZoneMemory:
         return self.asked_at is None or now - self.asked_at >= ASK_AGAIN
 
     def note_step(self, step: Step, now: datetime) -> None:
-        """Record which Kubernetes objects the executed ``step`` has written.
+        """Record the objects that the executed ``step`` has written, if it is an ``ApplyObjects``.
 
         For each, count how often in a row it got the same content, which reveals that something
-        keeps reverting it. The counts of all other objects are dropped, unless their writes are
-        paused for that reason.
+        keeps reverting it. After any step, the counts of all other objects are dropped, unless
+        their writes are paused for that reason.
         """
         written: dict[ObjectKey, str] = {}
         if isinstance(step, ApplyObjects):
