@@ -53,7 +53,10 @@ class KeepVolume(ReportTask):
 
 
 def active_task(observed: ObservedZone) -> OneZoneTask | None:
-    """Return the running task, or else the oldest one that may start."""
+    """Return the running task, or else the oldest one that may start, or None.
+
+    Tasks that are being deleted are ignored.
+    """
     ready = [
         task
         for task in observed.tasks
@@ -83,8 +86,9 @@ def plan_task(
 ) -> Step | None:
     """Return the next step of the active HandOver, ReleaseLeader or ReplaceServer task.
 
-    Return None if there is no such task, if the zone has no confirmed leader, or if the task only
-    waits for work that other planners do, such as starting a pod.
+    Return None if there is no such task, if the zone has no confirmed leader, if the task's status
+    already says why it cannot start, or if it only waits for work that other planners do, such as
+    starting a pod.
     """
     task = active_task(observed)
     if task is None or diagnosis.leader is None:

@@ -112,7 +112,8 @@ def build_found_config_map(zone: OneZone, shape: Shape) -> Manifest:
 def _build_config_map(zone: OneZone, shape: Shape) -> Manifest:
     """Build the ConfigMap with oned.conf, the bootstrap server and any request to rebuild the zone.
 
-    A request that has been carried out is stored under a key that no server reads.
+    A request that equals ``shape.retired_bootstrap`` is no longer needed, and is stored under a key
+    that no server reads.
     """
     request = shape.forced_bootstrap
     if not request or request != shape.retired_bootstrap:

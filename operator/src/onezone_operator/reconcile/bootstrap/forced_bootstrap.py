@@ -346,9 +346,9 @@ def _plan_stop(
 ) -> Step:
     """Return the next step that prepares a rebuild.
 
-    Successive calls scale the StatefulSet to zero, wait until the pods are gone, clear the leader
-    Service's endpoint, and write ``request`` to the ConfigMap. All servers stop first, so that each
-    reads the request when it starts.
+    Successive calls scale the StatefulSet to zero, wait until the pods are gone, reset the Raft
+    term on the leader's EndpointSlice, and write ``request`` to the ConfigMap. All servers stop
+    first, so that each reads the request when it starts.
     """
     assert observed.statefulset is not None
     if observed.statefulset.replicas:

@@ -286,7 +286,10 @@ def _certificates_ready(observed: ObservedZone, now: datetime) -> Verdict:
 
 
 def _config_in_sync(zone: OneZone, observed: ObservedZone) -> Verdict:
-    """Evaluate ConfigInSync: whether the StatefulSet and all its pods match the spec."""
+    """Evaluate ConfigInSync: whether the StatefulSet and all its pods match the spec.
+
+    It is also False while another controller keeps overwriting one of the zone's objects.
+    """
     statefulset = observed.statefulset
     live = observed.objects.get(("StatefulSet", zone.name))
     if statefulset is None or live is None:

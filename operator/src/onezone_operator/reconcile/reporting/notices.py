@@ -37,9 +37,10 @@ _BAD_WHEN_TRUE = frozenset({"Degraded"})
 
 
 def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Notice, ...]:
-    """Return the Events for a new leader and for the changed conditions between two statuses.
+    """Return the Events for a new leader or term, and for notable changes of conditions.
 
-    During hibernation, only its completion is reported.
+    Those are the changes in ``CHANGES``, and new problems with volumes, the federation, the
+    servers' spread or admission. During hibernation, only its completion is reported.
     """
     notices = []
     asleep = after.condition("Hibernated")

@@ -231,7 +231,10 @@ def _pending(
     step: Step,
     conditions: _Conditions,
 ) -> Iterator[_Cause]:
-    """Yield (reason, message) for all unfinished work, starting with the operator's own."""
+    """Yield (reason, message) for unfinished work, starting with the operator's own.
+
+    For a hibernated zone, only ``step`` counts.
+    """
     if not isinstance(step, Nothing) and step.awaited != "ServerFenced":
         yield step.reason if isinstance(step, Wait) else type(step).__name__, step.sentence
     if zone.spec.hibernated:

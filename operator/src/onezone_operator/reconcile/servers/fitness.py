@@ -93,8 +93,8 @@ def can_keep(diagnosis: Diagnosis) -> bool:
 def find_objection(server: str, fitness: Fitness, despite: Collection[str]) -> str:
     """Return a message that ``server`` is too impaired to lead, or "" if it may lead.
 
-    It may lead if ``despite`` names all its impairments, or contains "all". If ``despite`` is
-    empty, the impairments that an administrator accepted earlier (``fitness.despite``) are used.
+    It may lead if ``despite`` names all of ``fitness.impairing``, or contains "all". If ``despite``
+    is empty, the impairments that an administrator accepted earlier (``fitness.despite``) are used.
     """
     accepted = despite or fitness.despite
     if _EVERYTHING in accepted or set(fitness.impairing) <= set(accepted):

@@ -126,7 +126,7 @@ def plan_membership(
 ) -> Step | None:
     """Plan to finish a pending change, or else to take one step towards ``spec.replicas``.
 
-    Requires a quorum. Returns None if the zone has the desired size.
+    Requires a quorum. Returns None if the zone has the desired size, and no change is pending.
     """
     assert observed.statefulset is not None
     assert diagnosis.leader is not None

@@ -209,8 +209,8 @@ def _find_overdue_limits(
 ) -> list[str]:
     """Return those of ``keys`` whose limits should be lifted so that ``pod`` can be scheduled.
 
-    The list is as short as possible, and avoids the host name if it can. It is empty unless the pod
-    has waited long enough for a node. If Nodes cannot be read, it has all keys.
+    The list avoids the host name if it can, and is then as short as possible. It is empty until the
+    pod has waited long enough for a node. After that, it has all keys if Nodes cannot be read.
     """
     if not _is_waiting(pod, now) or now - pod.created <= _choose_wait(topology, pod, keys, now):
         return []

@@ -57,9 +57,10 @@ def route_difference(observed: ObservedZone, diagnosis: Diagnosis) -> str | None
 def plan_route(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Return the step that points the route at the leader, once it has been wrong for ``GRACE``.
+    """Return the step that points a wrong route at the leader, after a grace period.
 
-    Otherwise, or if the leader's pod has no address, return None. ``diagnosis`` must have a leader.
+    Return None until the condition RoutingInSync has been False or Unknown for ``GRACE``, or if the
+    route is correct or the leader's pod has no address. ``diagnosis`` must have a leader.
     """
     assert diagnosis.leader is not None
     leader = diagnosis.leader

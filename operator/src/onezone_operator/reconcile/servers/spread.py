@@ -34,7 +34,8 @@ def judge_spread(
 
     If the cluster has fewer than three domains of a wider kind, such as availability zones, a
     majority in one of them is only mentioned in the message. The condition is Unknown during
-    hibernation, with fewer than three servers, if spreading is off, or while a pod finds no node.
+    hibernation, with fewer than three servers, or if spreading is off and the spec has no
+    constraints of its own. It is also Unknown, rather than True, while a pod finds no node.
     """
     topology = Topology(zone, observed)
     if zone.spec.hibernated:

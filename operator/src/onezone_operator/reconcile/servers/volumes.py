@@ -184,8 +184,9 @@ def plan_volumes(
     """Plan to expand the next PVC or to recreate the StatefulSet, or return a ``Wait`` or None.
 
     The wait reports a change in progress, or a refused one. Return None if nothing has to change,
-    or unless all servers are healthy, so that a storage failure costs one server at most. Nothing
-    is restarted, so no maintenance window is needed.
+    or the StatefulSet's controller lags. Also return None during scaling or while a server is
+    unhealthy, so that a storage failure costs one server at most. Nothing is restarted, so no
+    maintenance window is needed.
     """
     volumes = _servers_volumes(zone, observed, diagnosis)
     statefulset = observed.statefulset
