@@ -33,7 +33,11 @@ class _Difference(NamedTuple):
 
 
 def find_drift(desired: Manifest, live: Manifest | None) -> tuple[str, ...]:
-    """Return a message for each field that differs, or ("missing",) if ``live`` is None."""
+    """Return a message for each field of ``desired`` that differs in ``live``.
+
+    Changes by admission that are recorded in the annotation of ``live`` do not count. Return
+    ("missing",) if ``live`` is None.
+    """
     if live is None:
         return ("missing",)
     rewrites = read_rewrites(live)
@@ -104,7 +108,10 @@ def _differences(desired: Any, live: Any, path: str) -> Iterator[_Difference]:
 
 
 def _list_differences(desired: list[Any], live: Any, path: str) -> Iterator[_Difference]:
-    """Yield the differences of two lists, matching items by ``name``, or else by position."""
+    """Yield the differences of two lists, matching items by ``name``, or else by position.
+
+    When matching by name, additional items in ``live`` are ignored.
+    """
     if not isinstance(live, list):
         yield _Difference(path, desired, live, "is no list")
         return

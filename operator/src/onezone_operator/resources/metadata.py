@@ -67,9 +67,9 @@ def with_digest(manifest: Manifest, *, of: Manifest | None = None) -> Manifest:
 def is_foreign(zone: OneZone, live: Manifest) -> bool:
     """Return True if the existing object ``live`` does not belong to this OneZone.
 
-    An object with owners belongs to it only if it is one of them, by uid. An object without owners
-    belongs to it if it has the zone's label: it was kept from an earlier OneZone of the same name.
-    Foreign objects must not be touched.
+    An object with owners belongs to the OneZone only if one of them has the OneZone's uid. An
+    object without owners belongs to it if it has the zone's label, as one does that was kept from
+    an earlier OneZone of the same name. Foreign objects must not be touched.
     """
     metadata = live.get("metadata", {})
     owners = metadata.get("ownerReferences") or []

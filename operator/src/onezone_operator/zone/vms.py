@@ -73,8 +73,9 @@ async def read_vms(
 ) -> Pool:
     """Read the VMs with these IDs, and the user's own with these names.
 
-    ``searches`` caches the searches by name between calls, and is updated in place. ``key``
-    identifies the user and the zone's database in it.
+    Terminated VMs, and those that the user cannot see, are left out. ``searches`` caches the
+    searches by name between calls, and is updated in place. ``key`` identifies the user and the
+    zone's database in it. The result may also have VMs that a cached search found for other names.
     """
     for stale in [cached_key for cached_key, search in searches.items() if search.is_stale(now)]:
         del searches[stale]

@@ -44,9 +44,9 @@ def plan_join(zone: OneZone, diagnosis: Diagnosis, token: str = "") -> JoinFeder
 def used_token(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> str | None:
     """Return the value for ``status.usedToken``: the hash of a token that must not be used again.
 
-    While the zone is a slave in contact with its master, that is the hash of the Secret's current
-    token, if it may be read. Otherwise the status's previous value is kept, which may be None. A
-    master or a standby zone only records its first token.
+    While the zone is a slave that has caught up with its master, that is the hash of the Secret's
+    current token, if it may be read. Otherwise the status's previous value is kept, which may be
+    None. A master or a standby zone only records its first token.
     """
     known = zone.status.used_token
     leader = diagnosis.leader
