@@ -96,7 +96,10 @@ class Raft(State):
         return follows and now < self.last_contact + self.options.election_timeout
 
     def lease_read(self, now: float) -> bool:
-        """Whether a local read is linearizable now, without contacting other servers."""
+        """Return True if a linearizable local read needs no contact with other servers now.
+
+        A leader must still wait until its commit index is applied.
+        """
         if self.role is Role.SOLO:
             return True
         return (

@@ -106,8 +106,8 @@ def _delete(call: Call, oid: int, uid: int) -> int:
 def revoke(draft: Draft, oid: int, uid: int) -> None:
     """Delete the rules of a user who no longer administers a group.
 
-    A rule that does not name the group (creating virtual routers) stays while the user administers
-    another one.
+    The rule that does not name the group (creating virtual routers) stays while the user has a rule
+    to manage another group, as that group's administrators do.
     """
     call = draft.call
     wanted = rules_of(uid, oid)

@@ -100,7 +100,8 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
 
     An empty ``token`` is generated. ``period`` is the validity in seconds, and ``egid`` limits the
     token to one group. Without ``egid``, a renewed token keeps its group. Expired tokens may be
-    deleted. Refuses a group that the caller may not grant, and too many or too long tokens.
+    deleted. Refuses a group that the caller may not grant, a token for all groups if the caller's
+    groups differ from the user's, and too many or too long tokens.
     """
     caller = call.caller
     before = len(user.body())

@@ -87,7 +87,7 @@ def new_source(call: Call, app: App, market: Marketplace) -> str:
 def order_copy(draft: Draft, app: App, market: Marketplace, image: Image) -> None:
     """Lock a new app, and order a host to copy its image to the marketplace.
 
-    The image cannot be changed or deleted until the copy ends.
+    The image is marked as in use until the copy ends.
     """
     call = draft.call
     datastore, target = _copier(call, draft.update(image), market)

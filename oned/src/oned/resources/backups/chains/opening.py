@@ -26,9 +26,10 @@ _DATASTORES = loose(Datastore.KIND.table, "SELECT body FROM datastore_pool")
 
 
 def begin(draft: Draft) -> None:
-    """Hold all backups until their datastore is surveyed.
+    """Hold the backups of each datastore with real backup files, until it is surveyed.
 
-    Also deletes the results of an earlier survey, and puts running backups back in the queue.
+    Also deletes the results of an earlier survey, cancels running backups, and queues again those
+    that had not stored their data. Does nothing if the zone's level has no backups.
     """
     reader = draft.call.reader
     if not draft.call.has(queue.BACKUPS.level):
@@ -59,9 +60,9 @@ def give_up(draft: Draft, datastore: int) -> None:
 def _requeue_running(draft: Draft) -> None:
     """Cancel all running backups, delete their orders, and unlock their images.
 
-    A backup is queued again unless its image's order is already past storing the data. Their next
-    steps would discard or merge files on which later increments may depend. The survey finds what
-    they have stored.
+    Their next steps would discard or merge files on which later increments may depend. The survey
+    finds what they have stored. A backup is queued again unless its image's order is already past
+    storing the data.
     """
     for backup in queue.BACKUPS.find(draft.call.reader):
         if not backup.is_waiting:

@@ -50,7 +50,7 @@ def reclaim(draft: Draft, difference: ChainDifference) -> None:
     longer stored. Quotas are charged without a check, since the files exist.
 
     Raises:
-        Failure: a backup is being restored.
+        Failure: a backup whose image must be removed is being restored.
     """
     call = draft.call
     current = rows.delete(draft, difference)
