@@ -158,7 +158,8 @@ def is_fitter(these: Iterable[Finding], those: Iterable[Finding]) -> bool:
 def rank(rival: Rival) -> tuple[int, int]:
     """Return a sort key that puts fit rivals first, then those of unknown fitness, then the rest.
 
-    Impaired rivals are ordered by their worst severity, and then by their number of impairments.
+    A rival without impairments counts as unknown until it has run for ``WARM_UP_SECONDS``. Impaired
+    rivals are ordered by their worst severity, and then by their number of impairments.
     """
     impairments = impairing(rival.findings or ())
     if not impairments and (rival.findings is None or rival.uptime < WARM_UP_SECONDS):

@@ -161,7 +161,7 @@ class ZoneClock:
             self.save()
 
     def hear(self, name: str, wall: float, error: float, memory: Memory | None = None) -> None:
-        """Record a peer's clock, and adopt the peer's belief if that is more reliable.
+        """Record a peer's clock. If the peer is a voter with a more reliable belief, adopt that.
 
         Args:
             name: the peer's name.

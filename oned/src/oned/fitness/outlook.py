@@ -38,7 +38,10 @@ def standing(*views: Overview) -> list[Concern]:
 
 
 def _of_zone(zone: Overview) -> list[Concern]:
-    """Return each problem of the whole zone once, in the leader's words if it reports it."""
+    """Return the problems of the whole zone that the reachable servers report.
+
+    Each kind of problem is taken from only one server: the leader, if it reports it.
+    """
     reporters: dict[str, str] = {}
     concerns = [
         concern

@@ -146,7 +146,7 @@ class Belief:
         return bool(self.since) or self.advance > JUMP_SECONDS
 
     def follow(self, base: float, now: float, *, is_backed: bool) -> None:
-        """Move the zone's time to the clocks' base, if the step is plausible.
+        """Move the zone's time to the clocks' base, if the step is plausible or the belief is new.
 
         Otherwise keep the present base, and record in ``since`` when the clocks leapt away.
 

@@ -30,7 +30,10 @@ _USES = (
 
 
 def check(content: Content) -> Iterator[Finding]:
-    """Yield a finding, with a fix, for each counter that is missing or below an ID in use."""
+    """Yield a finding, with a fix, for each counter that is below an ID in use.
+
+    A missing counter is reported if its kind of ID is in use.
+    """
     used = {table: max(pool) for table, pool in content.pools.items() if pool}
     for counter, table, column in _USES:
         for (highest,) in content.select(table, f"max({column})"):

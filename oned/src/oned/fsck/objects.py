@@ -140,9 +140,9 @@ class Items:
         return self.text(name).strip(" \"'").upper() in ("YES", "Y", "TRUE", "ON", "1")
 
     def number(self, name: str, default: int | None = None) -> int:
-        """Return a child's text as an integer, or ``default`` if the child is missing.
+        """Return a child's text as an integer, or ``default`` if the child is missing or empty.
 
-        Raise ``Unreadable`` if it is invalid, or missing without a default.
+        Raise ``Unreadable`` if it is invalid, or if a default is needed and there is none.
         """
         return self.read(name, int) if default is None or name in self.values else default
 
@@ -220,7 +220,8 @@ class Object(Items):
     def each(self, *paths: str) -> Sequence[Items]:
         """Return the nested elements at ``paths``, such as "TEMPLATE/DISK".
 
-        Only the paths that ``_WANTED`` lists were kept. Any other path matches nothing.
+        Only elements with children, at the paths that ``_WANTED`` lists, were kept. Any other path
+        matches nothing.
         """
         return [items for path in paths for items in self._nested.get(path, ())]
 

@@ -57,7 +57,7 @@ def _stored(content: Content) -> dict[int, list[Placement]]:
 
 
 def on_hosts(content: Content) -> list[Placement]:
-    """Return all placements that take capacity on a host.
+    """Return the placements that take capacity on a host.
 
     If a VM is on a host but has no stored placement, as with older storage formats, one is derived
     from the VM's XML.

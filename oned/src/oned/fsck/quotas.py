@@ -41,7 +41,10 @@ _ONEADMIN = 0
 
 
 def check(content: Content) -> Iterator[Finding]:
-    """Yield a finding, with a fix, for each wrong usage and each unreadable or orphaned row."""
+    """Yield a finding, with a fix, for each wrong usage and each unreadable quota row.
+
+    Orphaned rows of ``quota_usage`` are reported too.
+    """
     stored: Usage = defaultdict(int)
     unreadable: set[Key] = set()
     for pool, table in _TABLES.items():

@@ -109,7 +109,10 @@ def _check_security_groups(content: Content) -> Iterator[Finding]:
 
 
 def _check_short_forms(content: Content) -> Iterator[Finding]:
-    """Yield a finding for each VM whose abridged XML for lists is missing or outdated."""
+    """Yield a finding for each VM whose abridged XML for lists is missing or outdated.
+
+    Only the elements in ``_LISTED`` are compared.
+    """
     up_to_date = set()
     for oid, body in content.scan("vm_short_forms"):
         if vm := content.pools[VM].get(oid):

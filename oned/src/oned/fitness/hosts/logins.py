@@ -279,7 +279,10 @@ class Logins:
         self._urgent[host] = min(at, self._urgent.get(host, at))
 
     def _planned(self, asked: Collection[str]) -> Iterable[tuple[float, str]]:
-        """Yield (due time, host) for the urgent attempts, and for the idle hosts in ``asked``."""
+        """Yield (due time, host) for the urgent attempts, and for the idle hosts in ``asked``.
+
+        An urgent attempt is left out while two others at its host are running.
+        """
         # An urgent attempt does not wait for an older one. Two are far below sshd's MaxStartups.
         yield from (
             (at, host) for host, at in self._urgent.items() if self.trails[host].running <= 1

@@ -97,7 +97,8 @@ class Reach:
     def hear(self, server: str, facts: HostFacts, now: float) -> None:
         """Process a server's facts: store its questions, and its answers to this server's.
 
-        The questions replace that server's earlier ones, and new ones schedule a login.
+        The questions replace that server's earlier ones, and a new one may schedule a login.
+        Questions about hosts that this server does not probe are ignored.
         """
         known = self._tasks.get(server, {})
         tasks = {}
