@@ -141,9 +141,14 @@ async def test_the_newest_wins_over_those_that_wait(made, var):
     assert (var / "log").read_text().splitlines() == ["up 1", "up 5"]
 
 
-async def test_a_slow_hook_of_an_ended_role_is_killed_with_its_children(made, var, monkeypatch):
+@pytest.mark.parametrize("parent", [":", "trap - TERM"])
+async def test_a_slow_hook_of_an_ended_role_is_killed_with_its_children(
+    made, var, monkeypatch, parent
+):
     monkeypatch.setattr(process, "TERMINATE_SECONDS", 0.1)
-    leader = script(var, "up", f"trap '' TERM; sleep 100 & echo $$ $! > {var}/pids; wait; wait")
+    leader = script(
+        var, "up", f"trap '' TERM; sleep 100 & {parent}; echo $$ $! > {var}/pids; wait; wait"
+    )
     follower = script(var, "down", f"echo down > {var}/log")
     runner, outcomes = made(leader, follower)
     runner.became_leader(1)

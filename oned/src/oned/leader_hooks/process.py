@@ -35,6 +35,8 @@ KILL_SECONDS = 5.0
 
 _INTERPRETER = re.compile(rb"#![ \t]*([^ \t\n\0]+)[ \t]*([^ \t\n\0]*)")
 _CHUNK = 16 * 1024
+_POLL_SECONDS = 0.01
+
 _log = structlog.get_logger()
 _terminations = Supervisor()
 
@@ -180,17 +182,31 @@ async def _wait(process: asyncio.subprocess.Process, program: str, seconds: floa
 
 
 async def _terminate(process: asyncio.subprocess.Process, program: str) -> None:
-    """Send the process's group SIGTERM, and SIGKILL if the process itself does not exit in time.
+    """Send a running process's group SIGTERM, and SIGKILL if any member does not exit in time.
 
-    Log an error if the process survives. The group's other members are not waited for.
+    Log an error if the process itself survives that.
     """
-    for number, seconds in ((signal.SIGTERM, TERMINATE_SECONDS), (signal.SIGKILL, KILL_SECONDS)):
-        if process.returncode is not None:
+    if process.returncode is not None:
+        return
+    _signal_group(process, signal.SIGTERM)
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(TERMINATE_SECONDS):
+            await process.wait()
+            while _signal_group(process, 0):  # noqa: ASYNC110 - they are not our children
+                await asyncio.sleep(_POLL_SECONDS)
             return
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(process.pid, number)
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
-                await process.wait()
-                return
-    _log.error("program survives being killed", program=program, pid=process.pid)
+    _signal_group(process, signal.SIGKILL)
+    try:
+        async with asyncio.timeout(KILL_SECONDS):
+            await process.wait()
+    except TimeoutError:
+        _log.error("program survives being killed", program=program, pid=process.pid)
+
+
+def _signal_group(process: asyncio.subprocess.Process, number: int) -> bool:
+    """Send a signal to a process's group. Return False if no member could receive it."""
+    try:
+        os.killpg(process.pid, number)
+    except (ProcessLookupError, PermissionError):
+        return False
+    return True
