@@ -55,8 +55,8 @@ def plan_config_secret(observed: ObservedZone) -> Step | None:
 def plan_spare_config_secret(observed: ObservedZone) -> Step | None:
     """Plan to empty the Secret that holds oned.conf with secret values, or return None.
 
-    That is due once spec.config refers to no Secret, and all pods are up to date. The operator has
-    no right to delete that Secret.
+    That is due once spec.config refers to no Secret, and all pods are up to date. The Secret itself
+    is kept.
     """
     if observed.config.version or observed.config.is_written:
         return None
