@@ -243,8 +243,8 @@ class Reconciler:
     async def _execute(self, executor: Executor, step: Step) -> RefusedStep | None:
         """Execute the parts of a step in order. Return None if all of them succeed.
 
-        If Kubernetes refuses a part, stop, remember the refusal for a retry, and return it. Other
-        errors are raised.
+        If Kubernetes refuses a part, or has repeatedly given no usable answer to it, stop, remember
+        the refusal for a retry, and return it. Other errors are raised.
         """
         zone = executor.zone
         observed = executor.observed

@@ -100,7 +100,8 @@ class Runtime:
     def judge_readiness(self, holder: LeaseHolder) -> Readiness:
         """Return the replica's readiness and problems, for its probes.
 
-        It is ready if it stands by, or can manage the zones of at least one namespace.
+        Unless it has a problem with the Lease, it is ready if it stands by, or can manage the zones
+        of at least one namespace.
         """
         if (problem := holder.find_problem()) is not None:
             return Readiness(False, (problem,))
@@ -126,9 +127,10 @@ async def log_in(*, memo: Runtime, **_: Any) -> kopf.AiohttpSession:
 
 @kopf.on.event(naming.GROUP, naming.VERSION, naming.PLURAL)
 async def wake_zone(*, body: kopf.Body, memo: Runtime, **_: Any) -> None:
-    """Reconcile the zone once the cache has caught up with this event.
+    """Queue a reconciliation of the zone once the cache has caught up with this event.
 
-    A reconciliation that did not find a new zone in the cache would never be repeated.
+    A reconciliation that did not find a new zone in the cache would never be repeated. A replica
+    that stands by does nothing.
     """
     live = dict(body)
     store = memo.store

@@ -209,7 +209,7 @@ async def add_to_secret(
 async def annotate_secret(
     kube: KubeApi, zone: OneZone, name: str, annotations: dict[str, str]
 ) -> None:
-    """Add annotations to a Secret, as the field manager that created it."""
+    """Add annotations to a Secret, as the operator's field manager for Secrets."""
     await kube.patch(
         "Secret",
         zone.namespace,

@@ -119,9 +119,10 @@ class CachedKube:
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
         """List the objects that match a label selector.
 
-        The store answers if the kind is watched, and the selector is empty or a zone's label. It
-        raises ``Unavailable`` if it is stale. Other lists go to the API server, except that
-        ``cluster``, if set, answers with all Nodes.
+        The store answers if the kind is watched, and the selector is empty or a zone's label. Of
+        kinds that are watched by label, such as Secrets, it has only the objects with a zone's
+        label. It raises ``Unavailable`` if it is stale. Other lists go to the API server, except
+        that ``cluster``, if set, answers with all Nodes.
         """
         if kind == "Node" and self._cluster is not None:
             return await self._cluster.list_nodes()
@@ -178,7 +179,11 @@ class CachedKube:
         manager: str,
         subresource: str | None = None,
     ) -> Manifest:
-        """Send a JSON merge patch, and return the result. Later reads reflect this write."""
+        """Send a JSON merge patch, and return the result.
+
+        Later reads reflect this write, except those of Nodes and PersistentVolumes that ``cluster``
+        answers.
+        """
         self._may_write()
         written = await self._api.patch(
             kind, namespace, name, change, manager=manager, subresource=subresource

@@ -26,6 +26,7 @@ async def read_companion_objects(kube: KubeApi, zone: OneZone) -> dict[ObjectKey
     """Return the companions' existing Kubernetes objects, by kind and name.
 
     This includes the zone's objects that are no longer wanted, and foreign ones with a wanted name.
+    The result is empty if neither the spec nor the status has companions.
     """
     if not zone.spec.has_companions and zone.status.companions is None:
         return {}

@@ -111,8 +111,8 @@ class Gap:
     def counts_as_empty(self) -> bool:
         """Whether the kind is treated as having no objects, instead of causing errors.
 
-        That applies to a missing CRD, and to a forbidden kind such as OneHost, because `helm
-        upgrade` updates no CRD and no custom role.
+        That applies to a missing CRD, and to a kind of fixture (such as OneHost) that the operator
+        may not read, because `helm upgrade` updates no CRD and no custom role.
         """
         is_refused_fixture = self.cause is Cause.FORBIDDEN and self.kind in naming.FIXTURE_PLURALS
         return is_refused_fixture or self.cause is Cause.NOT_INSTALLED
@@ -198,8 +198,9 @@ class Informers:
         """Check that the store may answer for a watched kind in this namespace.
 
         Raises:
-            NotWatched: the watch keeps failing.
-            Unavailable: it is silent, or may be about to recover.
+            NotWatched: the watch keeps failing, unless the kind then counts as having no objects,
+                as when its CRD is missing.
+            Unavailable: the watch is silent, or may be about to recover.
         """
         watch = self._watches[self._store.place(kind, namespace)]
         if watch.gap is not None and not watch.gap.counts_as_empty:
