@@ -182,8 +182,8 @@ class Planner:
         """Return the hosts to compare ``host`` with, and the number of candidates left out.
 
         The candidates are the other hosts of its cluster that have the same driver and have
-        reported their capacity. Up to ``PEERS_MAX`` neighbours by ID are chosen, wrapping around,
-        with the next higher one first.
+        reported their capacity. Up to ``PEERS_MAX`` with nearby IDs are chosen, wrapping around. If
+        ``host`` has reported too, the next higher one comes first.
         """
         ring = self._rings[host.cluster, host.role]
         at = bisect_left(ring, host.oid)

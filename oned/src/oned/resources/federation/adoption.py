@@ -107,7 +107,8 @@ class _Batch:
     def _find(self, candidate: Candidate, offered: User | Group) -> tuple[str, User | Group | None]:
         """Look for an account in the master that is the same as the offered one.
 
-        An account matches if it has the candidate's mark, or is the same LDAP or OIDC user.
+        Only the candidate's name and its alternatives are tried. An account matches if it has the
+        candidate's mark, or is the same LDAP or OIDC user under the same name.
 
         Returns:
             The name and account of the match. Without a match, an unused name and None.
@@ -171,10 +172,11 @@ class _Batch:
         return [self.draft.edit(Group, gid) for gid in gids if self._call.peek(Group, gid)]
 
     def _add_user(self, offered: User, name: str, *, is_deleted: bool) -> int:
-        """Insert a copy of an offered user under ``name``, add it to its groups, and return its ID.
+        """Insert a copy of an offered user under ``name``, and return its ID.
 
-        The copy is disabled if the master may have deleted the user (``is_deleted``), or if its
-        driver can act for other users.
+        The copy joins those of its groups that exist, except oneadmin, or else the group ``users``.
+        It is disabled if the master may have deleted the user (``is_deleted``), or if its driver
+        can act for other users.
         """
         groups = self._groups(offered) or [self.draft.edit(Group, USERS_GROUP)]
         acts_for_others = offered.driver.startswith(SERVICE_DRIVERS)

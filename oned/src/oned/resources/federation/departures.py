@@ -117,9 +117,9 @@ def _tokens(call: Call) -> Steps[tuple[Token, ...]]:
 
 
 def end(draft: Draft) -> None:
-    """As the zone rejoins: delete its departure record, and deny the tokens revoked since it left.
+    """As the zone rejoins: delete its departure record, and deny tokens revoked since it left.
 
-    The master may still have those tokens.
+    That covers the unexpired tokens that the record lists. The master may still have them.
     """
     call = draft.call
     for token in departure.tokens if (departure := read(call)) else ():

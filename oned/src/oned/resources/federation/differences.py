@@ -63,7 +63,9 @@ def name_of(part: Part, row: Row) -> str:
 def meaning(part: Part, before: Row | None, after: Row | None) -> Meaning:
     """Describe the change from ``before`` to ``after``, where None means that there is no row.
 
-    A change counts as granting rights unless it is known to be harmless.
+    A deletion never counts as granting rights. A pool object does only if it is a new user, or for
+    certain changes, as to its owner, credentials or groups. Any other row does unless its change is
+    known to be harmless.
     """
     if after is None:
         return Meaning("deleted", grants=False)

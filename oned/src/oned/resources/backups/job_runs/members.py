@@ -47,9 +47,10 @@ def leave(draft: Draft, job: BackupJob, vms: Collection[int]) -> None:
 
 
 def run(draft: Draft, job: BackupJob) -> None:
-    """Start a run: queue a backup of each of the job's VMs. Refuse if a run is in progress.
+    """Start a run: queue backups of the job's VMs. Refuse if a run is in progress.
 
-    Terminated VMs are removed from the job.
+    Terminated VMs are removed from the job. Those that cannot be queued are listed in
+    ``job.error_vms``.
     """
     if job.is_running:
         raise action_error("Unable to execute Backup Job, pending backups in progress")
