@@ -421,7 +421,7 @@ def kept_secret_names(zone: str) -> tuple[str, ...]:
 
 
 def object_labels(zone: str) -> dict[str, str]:
-    """The labels of every object of a zone."""
+    """Return the common labels of a zone's objects, which include ``selector_labels``."""
     return {
         **selector_labels(zone),
         "app.kubernetes.io/part-of": "opennebula",

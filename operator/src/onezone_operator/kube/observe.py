@@ -98,8 +98,8 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
 
     Raises:
         KubeError: a read failed. A partial view is not returned, because an unread object would
-            look like a missing one. Only Nodes and PersistentVolumes are left out if they cannot be
-            read.
+            look like a missing one. Only Nodes, PersistentVolumes and the Events of Jobs are left
+            out if they cannot be read.
     """
     keys = _object_keys(zone)
     selector = naming.zone_selector(zone.name)

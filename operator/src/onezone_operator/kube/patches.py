@@ -17,7 +17,10 @@ from onezone_operator.resources.services import second_slice_name
 async def observe_label_patches(
     kube: KubeApi, zone: OneZone, volumes: Sequence[Manifest]
 ) -> dict[ObjectKey, Manifest]:
-    """Return a patch of the metadata for each Secret and PVC that differs from spec.labels."""
+    """Return a metadata patch for each Secret and PVC whose labels differ from spec.labels.
+
+    It checks the PVCs in ``volumes``, and the zone's Secrets that the operator manages.
+    """
     selector = naming.zone_selector(zone.name)
     secrets = [
         secret

@@ -85,7 +85,8 @@ async def _read_warning(
 ) -> ControllerRefusal | None:
     """Return the newest failure among an object's Warning Events since ``not_before``.
 
-    Return None if there is none, or if the Events cannot be read, which is logged.
+    The Event's reason must contain "FailedCreate" or, for a Service, "Failed". Return None if there
+    is none, or if the Events cannot be read, which is logged.
     """
     metadata = live["metadata"]
     try:

@@ -22,9 +22,9 @@ async def observe_sealing(
 ) -> ObservedSealing:
     """Return which of the Secrets for sealed backups exist.
 
-    The result says whether the zone has a bundle, and a deposit for its current spec. It also lists
-    the available recovery keys, among those that the zone's bootstrap and its unstarted ``tasks``
-    refer to.
+    If the spec has ``sealing`` or names a recovery key, the result says whether the zone has a
+    bundle, and a deposit for its current spec. In any case it lists the available recovery keys,
+    among those that an unfinished bootstrap and the unstarted ``tasks`` refer to.
     """
     references = [
         task.spec.recovery_key_secret_ref

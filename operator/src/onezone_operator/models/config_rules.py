@@ -88,7 +88,9 @@ class Rule(Model):
     """The items of a vector; None for a plain attribute."""
 
     def accepts(self, text: str) -> bool:
-        """Whether oned accepts this value."""
+        """Return True if ``text`` fits this rule's pattern and numeric bounds, where it has
+        them.
+        """
         if self.pattern is not None and not re.fullmatch(self.pattern, text, re.ASCII):
             return False
         if self.bounds is not None:

@@ -96,8 +96,8 @@ async def gather_fixtures(kube: KubeReader, zone: OneZone) -> Fixtures:
     async def read(kind: str, namespace: str) -> list[AnyFixture]:
         """Return the zone's fixtures of one kind in one namespace.
 
-        If they cannot be read, add the kind to the set ``unread``, and return []. A missing CRD
-        just gives [].
+        If they cannot be read, return [], and add the kind to ``kube.forbidden`` if permission is
+        missing, or else to the set ``unread``. A missing CRD just gives [].
         """
         try:
             async with gate:
@@ -258,7 +258,11 @@ async def read_report(kube: KubeReader, namespace: str, pod: str) -> ServerRepor
 
 
 def _is_about(zone: OneZone, event: Manifest) -> bool:
-    """Whether an event is about the zone or one of its objects, judging by the name."""
+    """Return True if an Event's object is named like the zone, a server or a server's PVC.
+
+    A fixed list of further names, such as ``<zone>-leader``, also counts. Those of Jobs and
+    companions are not on it.
+    """
     name = str(event.get("involvedObject", {}).get("name", ""))
     name = name.removeprefix(f"{naming.DATA_VOLUME}-")
     rest = name.removeprefix(f"{zone.name}-")

@@ -109,8 +109,8 @@ class _Leader:
     async def call(self, method: str, *parameters: Parameter) -> Any:
         """Call a zone method on the leader and return its result, retrying until the timeout.
 
-        Each retry looks the leader up again. A refusal or a missing permission is raised
-        immediately.
+        Each retry looks the leader up again. A refusal, a missing permission, or a failure to read
+        the zone's Kubernetes objects is raised immediately.
         """
         deadline = time.monotonic() + self._seconds
         while True:

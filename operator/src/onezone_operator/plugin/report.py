@@ -76,8 +76,9 @@ def build_files(
 def secret_values(secrets: Iterable[Manifest]) -> frozenset[bytes]:
     """Return the strings to redact: each Secret value, its base64 form, and its long lines.
 
-    The password in oneadmin's ``user:password`` is also listed on its own. Certificates are left
-    out, because they are public, as are strings shorter than ``SECRET_MIN``.
+    The password in oneadmin's ``user:password`` is also listed on its own. Values whose key ends in
+    ``.crt`` are left out, because certificates are public. Strings shorter than ``SECRET_MIN`` are
+    left out too.
     """
     values: set[bytes] = set()
     for secret in secrets:
