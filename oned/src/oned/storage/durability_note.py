@@ -47,7 +47,7 @@ class NoteFile:
         self._file = -1
 
     def write(self, note: Note) -> None:
-        """Write the note without syncing it."""
+        """Write the note without syncing it. I/O errors are ignored."""
         text = msgspec.json.encode(note)
         line = b"%08x %s" % (zlib.crc32(text), text)
         with contextlib.suppress(OSError):

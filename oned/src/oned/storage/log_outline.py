@@ -50,7 +50,10 @@ class LogOutline:
             self.size -= self._runs.pop()[1]
 
     def compact(self, last: Index) -> int:
-        """Forget the records up to ``last``, and return the bytes of the large ones."""
+        """Forget the records up to ``last``, and return by how many bytes ``size`` has shrunk.
+
+        Large records are counted in groups. A group that ends after ``last`` still counts in full.
+        """
         self.configurations = [index for index in self.configurations if index > last]
         before = self.size
         while self._runs and self._runs[0][0] <= last:
@@ -58,9 +61,10 @@ class LogOutline:
         return before - self.size
 
     def index_at(self, offset: int) -> Index | None:
-        """Return the index at which the oldest large records add up to ``offset`` bytes.
+        """Return an index up to which the large records add up to at least ``offset`` bytes.
 
-        Return None if all of them together are smaller.
+        They are counted in groups, so this is the end of the first group that suffices. Return None
+        if all of them together are smaller.
         """
         for index, size in self._runs.copy():  # another thread may be installing a snapshot
             offset -= size

@@ -61,10 +61,12 @@ class Copier:
     def attach(self, source: MirrorSource) -> None:
         """Connect, lock the schema, create missing tables, and record this server as the owner.
 
-        This sets ``index``, and copies all tables if the schema cannot catch up from the log.
+        This sets ``index``, and copies all tables if the schema cannot catch up from the log. A
+        server that has no zone yet copies nothing, and does not take over a schema that has one.
 
         Raises:
-            StorageError: MySQL failed, or the schema is another server's or holds a dump to load.
+            StorageError: MySQL failed, or the schema is another server's, is being replaced, or
+                holds a dump to load.
         """
         schema = self._schema
         name = self._server.name

@@ -66,7 +66,8 @@ class Collector:
     def add_server_files(self) -> None:
         """Add credentials, settings, the files that they name, SSH files and hooks to ``files``.
 
-        The CA's own directory is left to ``add_authority``.
+        If oned.conf is in its standard directory, the other files there are added, too. The CA's
+        own directory is left to ``add_authority``.
         """
         machine = self._machine
         folders = self._machine.folders
@@ -108,10 +109,11 @@ class Collector:
                     self._add(f"credentials/{path.name}", path)
 
     def _add(self, name: str, path: Path, skipped: Collection[Path] = ()) -> None:
-        """Add a file to ``files`` as ``name``, or a directory's tree without ``skipped`` paths.
+        """Add a file to ``files`` as ``name``, or a directory's tree.
 
-        A missing path, or a name that was added before, is ignored. Other failures are recorded in
-        ``left_out``.
+        A tree's ``skipped`` paths and the names that match ``_SKIPPED`` are ignored. So is a
+        missing path, or a name that was added before. Other failures are recorded in ``left_out``,
+        and missing permissions also in ``denied``.
         """
         self._entries += 1
         if name in self.files:

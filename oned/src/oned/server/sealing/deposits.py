@@ -42,7 +42,7 @@ def turn_on(machine: Layout, key: SealingKey, authority: Path) -> None:
 
 
 def refresh(machine: Layout, authority: Path) -> None:
-    """Rewrite the deposits of the CA and of the files that only root can read.
+    """Rewrite the deposit of files that only root can read, and the CA's if its key is readable.
 
     Do nothing without a sealing key, or without write access to its folder. Raises ``OnedError``.
     """

@@ -162,7 +162,8 @@ def _drop_orphans(files: dict[str, File], machine: Layout) -> None:
 def add_missing_files(manifest: Manifest, machine: Layout, changes: Replacements) -> Iterator[str]:
     """Install the backup's keys and scripts that this server lacks; yield messages for the user.
 
-    Settings and the API's certificate are not restored. The CA is, if this server has none and
+    Settings and the other files of ``etc``, files outside the server's folders, and the API's
+    certificate and key are not restored. The CA is, if this server has none, may write one, and
     trusts exactly that one. If the backup's one_key differs, it is saved as ``one_key.of-backup``.
     """
     tls = machine.config.api_tls

@@ -105,7 +105,10 @@ class Layout:
         return sorted(set(self.folders["peers"].glob("*.crt")) - others)
 
     def owner(self) -> tuple[int, int]:
-        """Return the IDs of the server's user and group: those of its state directory."""
+        """Return the IDs of the server's user and group: those of its state directory.
+
+        If that is missing or inaccessible, return the IDs of this process.
+        """
         try:
             status = self.environment.var.stat()
         except OSError:

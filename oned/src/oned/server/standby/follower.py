@@ -194,7 +194,7 @@ class Follower:
                     await self._is_wanted.wait()
 
     async def _round(self, position: Standby) -> bool:
-        """Read and commit one batch of entries after ``position``, or start again if necessary.
+        """Commit one batch: of the entries after ``position``, or of a base if one is needed.
 
         Return True if the next round should follow immediately. Errors are recorded for ``report``,
         not raised.
