@@ -78,7 +78,10 @@ def _tear_down(draft: Draft, router: VirtualRouter) -> Steps[None]:
     """Release a deleted router's NICs, terminate its VMs, and refund its quota usage."""
 
     def end(vm: Vm) -> None:
-        """Hard-terminate a VM, or delete it if its state forbids that. Skip one already ending."""
+        """Hard-terminate a VM, or delete it if its state forbids that.
+
+        A VM in EPILOG or CLEANUP_DELETE is skipped.
+        """
         if vm.lifecycle_state not in _ENDING:
             draft.call.authorize(needs(lifecycle.right(draft.call, "terminate"), vm, Vm.KIND))
             terminate = Terminate(hard=True)
@@ -235,7 +238,7 @@ def _prepare(draft: Draft, router: VirtualRouter, new: Template) -> None:
 
 
 def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
-    """Add the NIC in ``given`` to a router, and start attaching it to all the router's VMs."""
+    """Add the NIC in ``given`` to a router, and start attaching it to the router's VMs."""
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
     new = given.accept()
     if "NIC_ALIAS" in new:
@@ -245,7 +248,7 @@ def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
         raise action_error("The template must contain one NIC attribute, and nothing else")
 
     def attach(vm: Vm) -> None:
-        """Start attaching the new NIC to a VM, unless that is being terminated."""
+        """Start attaching the new NIC to a VM, unless the VM is in EPILOG or CLEANUP_DELETE."""
         if vm.lifecycle_state not in _ENDING:
             _hotplug(draft, vm, AttachNic(interfaces.for_vm(nic)))
 

@@ -58,10 +58,11 @@ def register(registry: Registry) -> None:
 
 
 def _page(call: Call, after: str, uid: int, kind: str, oid: int, since: str, until: str) -> str:  # noqa: PLR0917
-    """Handle ``one.zone.audit``: return the matching records after the ID ``after`` as JSON lines.
+    """Handle ``one.zone.audit``: return a page of the records after the ID ``after`` as JSON lines.
 
-    The first line is the next page's ``after``, or empty at the end. ``uid`` filters by caller, and
-    ``kind`` and ``oid`` by object. -1 and "" match anything.
+    The first line is the next page's ``after``, or empty at the end. Only records that the caller
+    may see are listed. ``uid`` filters by caller, and ``kind`` and ``oid`` by object. -1 and ""
+    match anything, but an ``oid`` needs a ``kind``.
     """
     caller = call.caller
     reader = call.reader

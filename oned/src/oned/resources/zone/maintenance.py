@@ -139,7 +139,8 @@ def _transfer_leader(call: Call, oid: int, number: int, despite: str = "") -> in
     leads already, no transfer is requested.
 
     Raises:
-        Failure: the server cannot take over immediately.
+        Failure: the call is invalid or unauthorized, this server runs solo, or the chosen server
+            cannot take over immediately.
     """
     if oid != call.zone_id:
         raise action_error("Leadership has to be transferred through the target zone endpoints")

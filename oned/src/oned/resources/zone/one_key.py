@@ -41,8 +41,8 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
     ``is_lost`` permits the change without it. A repetition only warns.
 
     Raises:
-        Failure: the caller is no administrator, there is no new key, or the former key is wrong or
-            missing.
+        Failure: the caller is no administrator, ``oid`` is another zone, there is no new key, the
+            former key is wrong or missing, or the zone has too many former keys.
     """
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Only the group oneadmin may replace one_key")

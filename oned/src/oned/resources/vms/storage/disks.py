@@ -74,8 +74,10 @@ def resolve(
 def resolve_another(
     draft: Draft, vm: Vm, written: Mapping[str, str], origin: Origin
 ) -> dict[str, str]:
-    """Acquire the image of a validated DISK, and return it completed for adding to an existing
-    VM.
+    """Return a validated DISK completed for adding to an existing VM, and acquire its image, if
+    any.
+
+    Raises ``Failure`` if it cannot be added, for example because its TARGET is in use.
     """
     present = [dict(disk) for disk in with_context(vm)]
     number = max((int(disk["DISK_ID"]) for disk in present), default=-1) + 1

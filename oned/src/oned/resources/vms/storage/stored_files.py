@@ -43,7 +43,9 @@ def has_memory(vm: Vm) -> bool:
 def keeper(call: Call, vm: Vm) -> Datastore:
     """Return the datastore that keeps the files of a VM on local storage while it has no host.
 
-    That needs a storage host or shared directories. Raises ``Failure`` if no datastore has either.
+    That is the VM's system datastore if it has a storage host. Otherwise it is a non-system
+    datastore of the VM's images or cluster with a storage host or shared directories. Raises
+    ``Failure`` if there is none.
     """
     record = vm.current_history
     if (system := call.view(Datastore, record.ds_id)).bridge:

@@ -104,10 +104,10 @@ def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Data
 
 @WRITTEN.of(Vm)
 def _name_datastore(draft: Draft, vm: Vm) -> None:
-    """Write the current system datastore's name, ID, TM_MAD and clusters into each volatile DISK.
+    """Write the name, ID, TM_MAD and clusters of its system datastore into each volatile DISK.
 
-    This runs whenever a VM is stored, so it follows migrations. Does nothing for a VM that was
-    never deployed, or until all servers support these items.
+    This runs whenever a VM is stored, so it follows the disks that a migration moves. Does nothing
+    for a VM that was never deployed, or until all servers support these items.
     """
     if vm.record is None or not draft.call.has(Level.SAFEGUARDS):
         return

@@ -423,8 +423,9 @@ def _drivers(remotes: str) -> str:
 
 
 def _daemons(name: str, processes: list[str], *, is_enabled: bool) -> Iterator[str]:
-    """Yield a problem for each OpenNebula process on a machine, or if its unit would start at
-    boot.
+    """Yield a problem for each oned, onemonitord or monitoring probe of OpenNebula on a machine.
+
+    If neither daemon runs, also yield one if their unit would start at boot (``is_enabled``).
     """
     stop = "sudo systemctl disable --now opennebula"
     for pid, program, *arguments in (line.split() for line in processes if len(line.split()) > 1):

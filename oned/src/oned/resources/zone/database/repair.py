@@ -74,7 +74,8 @@ def _repair(call: Call, token: str, text: str) -> str:
 def _holds(call: Call, guard: Guard) -> bool:
     """Return True if the precondition ``guard`` holds.
 
-    A guard requires either that its rows exist, or that their content has a certain hash.
+    A guard requires either that a row with its key exists, or that all such rows together have a
+    certain hash.
     """
     guarded: list[Row]
     if model := editing.models().get(guard.table):

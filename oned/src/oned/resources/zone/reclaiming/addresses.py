@@ -52,8 +52,8 @@ def book(intake: Intake) -> None:
 def _find_groups(intake: Intake, nic: dict[str, str], *, are_needed: bool) -> None:
     """Rewrite a NIC's security groups to this zone's IDs, and drop those that are missing.
 
-    With ``are_needed``, a missing group is an obstacle, unless it had been deleted before the copy
-    was written.
+    With ``are_needed``, a missing group is an obstacle, unless it had been deleted before the VM's
+    record was written.
     """
     new_ids = set()
     for oid in sorted(filtering.group_ids(nic)):

@@ -49,7 +49,8 @@ class Decision(NamedTuple):
 def decide(call: Call, difference: Difference, *, is_forced: bool = False) -> Decision:
     """Try to reclaim the VM of ``difference`` in a trial copy of ``call``, which stays unchanged.
 
-    ``is_forced`` accepts a record that disagrees with the host.
+    Other differing VMs that hold what it needs are reclaimed with it. ``is_forced`` accepts its
+    record even if that disagrees with the host.
 
     Returns:
         On success, lines that describe the effects, and the trial call with the changes. Otherwise

@@ -42,7 +42,7 @@ def locate(intake: Intake) -> list[Placement]:
     """Return the record's placements, with this zone's host IDs and new serial numbers (epochs).
 
     This also reserves their console ports, and updates the VM's history record. A missing host or
-    datastore is an obstacle, except for a host that the VM has left.
+    datastore is an obstacle, except that a retired placement on a missing host is left out.
     """
     placements = []
     for recorded in intake.record.placements:
@@ -107,10 +107,10 @@ def _take_port(intake: Intake, place: Placement) -> None:
 
 
 def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighting]) -> None:
-    """Store the placements, even beyond a host's capacity, and end the recorded operation.
+    """Store the placements, even beyond a host's capacity, and recover the recorded operation.
 
-    The VM is inspected if its state is uncertain. A guest that runs on a host which would be
-    cleaned up is an obstacle.
+    If the VM's state is uncertain and no operation remains open, an inspection starts where the
+    state allows one. A guest that runs on a host which would be cleaned up is an obstacle.
     """
     draft = intake.draft
     vm = intake.vm
@@ -183,6 +183,9 @@ def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set
     It counts as failed, unless a migrating guest already runs on its target. Repeating its step
     instead could stop a guest, or revert a disk a second time. An unknown operation or an
     unexpected guest is an obstacle.
+
+    An operation that is hidden, or cannot continue from a record, is dropped instead. Any other
+    stays open if the VM is in a failure state.
     """
     vm = run.vm
     kind = operation.kind

@@ -87,7 +87,10 @@ def check_hypervisor(vm: Vm, host: Host, *, keeps_memory: bool) -> None:
 
 
 def check_capacity(vm: Vm, host: Host, datastore: Datastore) -> None:
-    """Raise ``Failure`` if a new host lacks the CPU or memory, or a new datastore the space."""
+    """Raise ``Failure`` if a new host lacks the CPU or memory, or a new datastore the space.
+
+    The space of local storage is not checked.
+    """
     if host.oid != vm.current_history.hid:
         deployment.check_capacity(vm, host)
     if datastore.oid != vm.current_history.ds_id and (

@@ -64,9 +64,11 @@ def backend(run: Run, disk: Mapping[str, str]) -> Backend:
 
 
 def reserve_space(run: Run, disk: Mapping[str, str], size_mb: int) -> None:
-    """Raise ``Failure`` unless a disk's storage has room for ``size_mb`` more.
+    """Raise ``Failure`` if a disk's storage lacks room for ``size_mb`` more.
 
-    In a shared system datastore, also deduct it from the free space while the VM is on a host.
+    An image datastore is checked unless DATASTORE_CAPACITY_CHECK is off. A system datastore is
+    checked only while the VM is on a host; if it has shared directories, ``size_mb`` is then also
+    deducted from its free space.
     """
     call = run.call
     datastore = call.load(Datastore, _datastore_id(run.vm, disk))

@@ -61,8 +61,9 @@ def set_tree(draft: Draft, vm: Vm, disk_id: int, new: Tree, *, check: bool = Fal
 def discard_unsaved(draft: Draft, vm: Vm) -> None:
     """Remove the records of the snapshots that were deleted with the VM's volumes.
 
-    Their one-time scheduled actions are deleted too. A persistent image that was not saved returns
-    to its original size and snapshots.
+    One-time scheduled actions on system snapshots, or on those of non-persistent disks, are deleted
+    too. A persistent image that was not saved gets its original size back, and loses the snapshots
+    that this VM took.
     """
     system = [int(snapshot["SNAPSHOT_ID"]) for snapshot in vm.spec.vectors("SNAPSHOT")]
     reused_ids.forget_snapshots(draft, vm, system)
