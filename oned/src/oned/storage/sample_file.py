@@ -99,10 +99,13 @@ class SampleFile:
         self._is_replaced = False
 
     def open(self, history: str) -> float:
-        """Return the time up to which the file lacks no samples, or 0 if there is no usable file.
+        """Return the time up to which the file lacks no samples; 0 without a file of ``history``.
 
         ``history`` identifies the zone's data, and is stored with later saves. A file of another
         history is deleted: a restored zone has a new history, and gives the same IDs to other VMs.
+
+        Raises:
+            StorageError: the file cannot be read. It is deleted if it is damaged.
         """
         self._history = history
         if self._path.exists():

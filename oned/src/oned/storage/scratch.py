@@ -23,7 +23,10 @@ _ATTEMPTS = 8
 
 @contextmanager
 def scratch_directory(parent: Path) -> Iterator[str]:
-    """Yield a private, empty directory below ``parent``, and remove it afterwards."""
+    """Yield a private, empty directory below ``parent``, and remove it afterwards.
+
+    This first removes the scratch directories that this user's ended processes left there.
+    """
     remove_abandoned(parent)
     for _ in range(_ATTEMPTS):
         with ExitStack() as stack:

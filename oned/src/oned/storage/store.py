@@ -115,11 +115,10 @@ class Store(Purging, Replacing):
         self._note_file.sync()
 
     def _load_dump(self, mirror: Mirror) -> None:
-        """Copy the zone's tables from MySQL into this database, if it never had a zone and MySQL
-        has one.
+        """Copy the zone's tables from MySQL into this database, if ``Mirror.check_start`` says so.
 
-        ``Mirror.check_start`` decides whether to do so. The usual case is a dump that was restored
-        into MySQL.
+        That applies only to a database that never had a zone. The usual case is a dump that was
+        restored into MySQL.
         """
         replica = mirror.check_start(self.path)
         if replica is None:

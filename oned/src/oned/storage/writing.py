@@ -262,7 +262,7 @@ class Writing(Reading):
             self.state = after
 
     def read_back(self) -> ReadBack:
-        """Open the current tables for reading from disk, bypassing caches.
+        """Open the current tables for verification, bypassing the row cache and SQLite's cache.
 
         Raises:
             StorageError: the database cannot be read.

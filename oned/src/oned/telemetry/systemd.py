@@ -18,7 +18,7 @@ BEATS = 4
 
 
 def notify(state: str, environ: Mapping[str, str] = os.environ) -> None:
-    """Send a line of sd_notify(3). Does nothing without ``NOTIFY_SOCKET``."""
+    """Send a line of sd_notify(3), ignoring errors. Does nothing without ``NOTIFY_SOCKET``."""
     place = environ.get("NOTIFY_SOCKET", "")
     if place:
         address = f"\0{place[1:]}" if place.startswith("@") else place
