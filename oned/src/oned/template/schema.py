@@ -148,7 +148,8 @@ class Schema:
         """Yield the warnings about ``given``, and raise ``InvalidAttribute`` at its first fault.
 
         Values that the object already has in ``stored`` are skipped, unless ``old`` names kinds of
-        faults to refuse in them too.
+        faults to refuse in them too. Conflicting values of one name are reported even if they are
+        stored.
         """
         for finding in self._findings(given, self._by_name(stored), skips_stored=not old):
             if finding.fault & (old if finding.is_stored else Fault.ANY):
@@ -161,9 +162,10 @@ class Schema:
         return self.closed or name in self.fields or bool(self._meant(name))
 
     def warnings(self, given: Values, *stored: Values, also: Fault = Fault.NAME) -> Iterator[str]:
-        """Yield a warning for each attribute that does not apply as written, unless it is stored.
+        """Yield a warning for each attribute that does not apply as written.
 
-        The faults in ``also`` are yielded as warnings too, for callers that do not refuse them.
+        Values in ``stored`` are skipped, but conflicting values of one name are still reported. The
+        faults in ``also`` are yielded as warnings too, for callers that do not refuse them.
         """
         for finding in self._findings(given, self._by_name(stored), skips_stored=True):
             if finding.fault in also and not finding.is_stored:

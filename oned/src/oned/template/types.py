@@ -64,7 +64,10 @@ class NotSupported(BadValue):
 
 
 def bare(text: str) -> str:
-    """Strip surrounding blanks and one pair of single, double or typographic quotes."""
+    """Strip surrounding blanks and one pair of single, double or typographic quotes.
+
+    The quotes stay if there is another quote between them.
+    """
     text = text.strip(_BLANKS)
     if len(text) > 1 and text[0] in _QUOTES and text[-1] in _QUOTES:
         inner = text[1:-1]

@@ -194,7 +194,8 @@ def _name(element: etree._Element) -> str:
 def _refuse_unread(element: etree._Element, *, has_value: bool) -> None:
     """Raise ``TemplateError`` for stray text or XML attributes, which a template would drop.
 
-    ``has_value`` allows text inside the element.
+    ``has_value`` allows text inside the element. Attributes with a namespace are tolerated, as is a
+    ``type`` with a value in ``_TYPE_NOTES``.
     """
     if not has_value and stripped(element.text or ""):
         raise _malformed_at(element, f"{_name(element)} has text where elements are expected")

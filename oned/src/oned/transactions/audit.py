@@ -142,7 +142,10 @@ class Audit:
     def note(
         self, caller: Caller, method: Method, arguments: Sequence[Any] = (), *, error: str = ""
     ) -> None:
-        """Record a call that changed no table, such as the read of a secret."""
+        """Record a call that changed no table, such as the read of a secret.
+
+        Beyond the caller's rate limit, it is only counted. Does nothing if auditing is off.
+        """
         # Each of an administrator's methods has its own rate limit, so that many reads of one kind
         # cannot hide a read of another.
         kind = "refusals" if error else method.name if caller.is_admin else "other calls"

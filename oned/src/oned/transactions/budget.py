@@ -38,7 +38,10 @@ class Budget:
         self._waiting: deque[_Waiting] = deque()
 
     def try_take(self, caller: Hashable, size: int) -> bool:
-        """Reserve ``size`` bytes and return True if they are free. Release them with ``give``."""
+        """Reserve ``size`` bytes and return True if they are free. Release them with ``give``.
+
+        A size above the limit for one caller counts as that limit, so it can still be granted.
+        """
         size = min(size, self._each)
         if self._shares.refusal(caller, size):
             return False

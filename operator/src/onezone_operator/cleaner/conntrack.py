@@ -103,7 +103,10 @@ class Conntrack:
             await self._socket.entry("del", tuple_orig=self._original(flow))
 
     async def reset(self, flow: Flow) -> None:
-        """Reset the connection at the client, and delete its entry even if the client is gone."""
+        """Delete the connection's entry, and try to reset the connection at the client.
+
+        A failure of the reset, for example because the client is gone, is ignored.
+        """
         await self.forget(flow)
         with socket.socket(self._family, socket.SOCK_STREAM) as probe:
             probe.setblocking(False)

@@ -137,9 +137,9 @@ class Cleaner:
     def probed(self, answers: Mapping[Address, bool]) -> Changes:
         """Record one round of probes, and return the servers that began or ceased to answer.
 
-        A server is reported as gone after ``SILENT_PROBES`` missed probes, and only once until it
-        answers again: its address may be reused by a pod that this node cannot probe, or a
-        NetworkPolicy may have been added.
+        A server that has answered before is reported as gone after ``SILENT_PROBES`` missed probes
+        in a row, and only once until it answers again: its address may be reused by a pod that this
+        node cannot probe, or a NetworkPolicy may have been added.
         """
         changes = Changes(set(), set())
         for address, has_answered in answers.items():

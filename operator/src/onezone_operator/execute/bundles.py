@@ -221,6 +221,9 @@ class Bundles:
     async def _create_own_secrets(self, final: OneZone, bundle: Bundle) -> list[str]:
         """Create the zone's missing SSH, credentials, peer and CA Secrets from the bundle.
 
+        The credentials and the CA are skipped if the restored spec, in ``final``, takes them from
+        elsewhere.
+
         Returns:
             "Secret NAME" for each SSH or credentials Secret that already exists with other values.
         """
