@@ -53,8 +53,9 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     size, for the caller to store.
 
     Raises:
-        Failure: the datastore or a quota has no room, the datastore is a dummy, or the VM has no
-            disk to save or too many backups. The draft is unchanged then.
+        Failure: the datastore or a quota has no room, or the VM has too many backups. A VM on a
+            real host also needs a disk to save, and a datastore that is not a dummy. The draft is
+            unchanged then.
     """
     call = draft.call
     disks = settings.selected(vm)
@@ -127,7 +128,8 @@ def resize(draft: Draft, image: Image, growth_mb: int, *, check: bool = False) -
 def _check(call: Call, vm: Vm, datastore: Datastore, size_mb: int) -> None:
     """Raise ``Failure`` if the VM cannot be backed up to the datastore.
 
-    The VM may have no disk to save or too many backups. The datastore may be a dummy or too full.
+    It cannot if it has too many backups, its DISK_IDS excludes all disks, or the datastore is too
+    full. A VM on a real host also needs a disk to save, and a datastore that is not a dummy.
     """
     is_dummy = vm.current_history.vm_mad == DUMMY
     if not size_mb and (vm.backups.disk_ids == NO_DISKS or not is_dummy):

@@ -218,7 +218,8 @@ def _give_up(draft: Draft, backup: Backup, error: str) -> None:
     """Handle an upload that stored nothing, and end the VM's operation.
 
     With an ``error``, the backup fails and the VM's ERROR is set. Without one, the repository has
-    lost a part of the chain, so the backup is queued again as a full one.
+    lost a part of the chain, so the backup is queued again as a full one. If the VM has been
+    purged, the backup fails in both cases.
     """
     vm = _vm(draft, backup.vm)
     if error or vm is None:

@@ -75,7 +75,8 @@ def names(vm: Vm) -> list[str]:
 def for_host(call: Call, vm: Vm) -> list[ContextPath]:
     """Return the entries of FILES as the host agent needs them to build the context CD.
 
-    Each has its datastore's current rules, and a ``refusal`` if it cannot be used.
+    Each has its datastore's current rules, and a ``refusal`` if it cannot be used. Returns [] until
+    all servers of the zone support FILES.
     """
     entries = _entries(hardware.section(vm, "CONTEXT").get("FILES", ""))
     if not entries or not call.has(Level.SAFEGUARDS):

@@ -76,8 +76,9 @@ def _nic(
     """Return a saved NIC with its NETWORK_ID, and without items from its network or ``defaults``.
 
     The client names a network without its ID or owner. So the name is first looked up in
-    ``unused``, the old template's NICs, and a match is removed from that list. A NIC that has an
-    ID, or whose network is unknown, is copied unchanged.
+    ``unused``, the old template's NICs. A match is removed from that list, and its BRIDGE and
+    VLAN_ID, which the client drops, are restored. A NIC that has a NETWORK_ID, or whose network is
+    unknown, is copied unchanged.
     """
     if "NETWORK_ID" in nic or "NETWORK" not in nic:
         return dict(nic)

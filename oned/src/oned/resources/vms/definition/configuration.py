@@ -135,8 +135,9 @@ def _merge(
 def _set_machine(run: Run, merged: Template) -> None:
     """Replace the VM's OS, FEATURES, GRAPHICS and similar vectors with those of ``merged``.
 
-    They are resolved as for a new VM, but the items that the server has recorded in OS stay. Raises
-    ``Failure`` if KERNEL_DS or INITRD_DS would change.
+    They are resolved as for a new VM. The items that the server has recorded in OS stay, except
+    that ``merged`` may give a new UUID. Raises ``Failure`` if that UUID is refused, or if KERNEL_DS
+    or INITRD_DS would change.
     """
     vm = run.vm
     system = hardware.section(run.vm, "OS")
@@ -179,10 +180,9 @@ def _keep_port(run: Run) -> None:
 def _fit_devices(vm: Vm, old: Vm) -> None:
     """Adapt the VM's boot order and bus addresses to its new settings.
 
-    ``old`` is the VM before them.
-
-    Devices keep their addresses, unless the machine type or a disk's bus has changed. Raises
-    ``Failure`` if the buses or the firmware of a running VM would change.
+    ``old`` is the VM before them. The disks and NICs of a VM that has been deployed keep their
+    addresses, unless the machine type or a disk's bus has changed. Raises ``Failure`` for a bad
+    OS/BOOT, or if the buses or the firmware of a VM that runs on a real host would change.
     """
     if hardware.section(vm, "OS").get("BOOT") != hardware.section(old, "OS").get("BOOT"):
         spec.reset_boot_order(vm)

@@ -22,11 +22,12 @@ from oned.template.types import bare
 
 
 def forget_disk(draft: Draft, vm: Vm, number: int, *, is_new: bool = False) -> None:
-    """Remove the disk ID ``number`` from OS/BOOT and DISK_IDS, and delete its scheduled actions.
+    """Remove disk ``number`` from OS/BOOT and DISK_IDS, and delete its pending scheduled actions.
 
     Call this for a removed disk, and with ``is_new`` before adding one, because the VM may still
     refer to a former disk with that ID. A new disk keeps a snapshot that was scheduled for it in
-    advance.
+    advance. DISK_IDS stays if the VM's backup job sets it, or if it would become empty and the
+    zone's servers are too old for that.
     """
 
     def is_outdated(action: ScheduledAction) -> bool:

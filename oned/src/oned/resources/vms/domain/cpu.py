@@ -31,7 +31,11 @@ def check(_call: Call, vm: Vm) -> None:
 
 
 def build(domain: Domain) -> None:
-    """Add the CPU model and features. The cluster's EVC_MODE overrides the VM's model."""
+    """Add the CPU model and features to the domain.
+
+    The cluster's EVC_MODE overrides the VM's model, unless it is for another architecture or the
+    guest is 32-bit.
+    """
     wanted = _settings(domain)
     features = CPU_FEATURES.read(wanted.get("FEATURES", ""), ())
     model = (

@@ -65,7 +65,10 @@ def needs_validation(call: Call, vm: Vm) -> bool:
 
 
 def merge(domain: Domain) -> None:
-    """Merge SPICE_OPTIONS, the default RAW and the VM's RAW into the domain. Later ones win."""
+    """Merge SPICE_OPTIONS, the default RAW and the VM's RAW into the domain.
+
+    Later ones win, but none overrides the clock offset of FEATURES/LOCALTIME = YES.
+    """
     for text in _texts(domain.vm, domain.defaults):
         fragment = fragments.parse(text)
         for devices in fragment.findall("devices"):
@@ -112,8 +115,8 @@ def _key(node: Node) -> tuple[object, ...]:
 def _merge_devices(domain: Domain, fragment: Node) -> None:
     """Move the children of a raw ``<devices>`` into the domain, replacing equivalent devices.
 
-    A device without an address inherits that of the one it replaces. Other PCI devices get a spare
-    slot.
+    A device without an address inherits that of the one it replaces, unless its model is "none". A
+    PCI device that still has no address gets a spare slot, if one is free.
     """
     present = {key: node for node in domain.devices if (key := _device_key(node))}
     on_pci = cast("list[Node]", fragment.xpath(_PCI_DEVICES))

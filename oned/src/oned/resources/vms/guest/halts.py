@@ -35,7 +35,10 @@ def suspects(call: Call, host_id: int, report: Report) -> list[int]:
 
 
 def compare(call: Call, oid: int, host_id: int, report: Report) -> None:
-    """Add, update or remove the halt message in a VM's ERROR, to match its host's report."""
+    """Add, update or remove the halt message in a VM's ERROR, to match its host's report.
+
+    Only a RUNNING VM gets a message. A VM that is read-only or has left ``host_id`` is skipped.
+    """
     vm = call.load(Vm, oid)
     if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return

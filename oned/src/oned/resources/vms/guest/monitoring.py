@@ -49,8 +49,8 @@ def differing(call: Call, vms: Iterable[int], report: Report | None) -> list[int
 def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
     """Request an inspection of the VM ``oid`` if its state disagrees with its host's report.
 
-    If the host is lost, a RUNNING VM becomes UNKNOWN instead. A VM that has left ``host_id`` is
-    skipped, and one that is busy with an operation is not inspected.
+    If the host is lost, a RUNNING VM becomes UNKNOWN instead. A VM that is read-only or has left
+    ``host_id`` is skipped. One with an open operation is inspected only if its boot has failed.
     """
     vm = call.load(Vm, oid)
     if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:

@@ -41,7 +41,9 @@ class Destination(NamedTuple):
 def resolve(call: Call, wanted: Wanted) -> Destination:
     """Return the host to connect to for a tunnel, and the request to send to its agent.
 
-    Raises ``Failure`` if the caller lacks the right, or the VM is not running or lacks the service.
+    Raises ``Failure`` if the caller lacks the right, the zone may not contact hosts, or the VM is
+    not ACTIVE on a host. A VNC tunnel also needs a VNC console, and a TCP tunnel a leased IPv4
+    address.
     """
     vm = call.load_authorized(Vm, wanted.vm, lifecycle.right(call, "console"))
     activation.require_active(call.reader)

@@ -39,10 +39,10 @@ def candidates(call: Call, host_id: int, boot_id: str) -> list[int] | None:
 def start(call: Call, oid: int, host_id: int) -> None:
     """Begin to boot the VM ``oid`` after its host has rebooted, unless its AUTOSTART is NO.
 
-    AUTOSTART defaults to YES if the VM has an HA_POLICY. YES restarts a guest that was running, and
-    ALWAYS also starts a powered-off or suspended one. If an operation is under way, the restart
-    follows it. A VM is skipped if it has left the host, or was found to differ after a restore of
-    the zone.
+    AUTOSTART defaults to NO if the VM's HA_POLICY is NONE, and otherwise to YES. YES restarts a
+    guest that was running, and ALWAYS also starts a powered-off or suspended one. If an operation
+    is under way, the restart follows it, provided that the guest should run afterwards. A VM is
+    skipped if it has left the host, or was found to differ after a restore of the zone.
 
     Raises:
         Failure: starting the VM would exceed a quota, or another zone may be running it.

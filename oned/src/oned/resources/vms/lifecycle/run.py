@@ -237,10 +237,12 @@ class Run:
         """Add a placement with a new epoch, and book its capacity, dedicated resources and port.
 
         A new home also opens a history record. ``keeps_memory`` means that the guest moves without
-        a reboot.
+        a reboot. The host's free capacity is not checked.
 
         Raises:
-            Failure: the host is fenced, has a retired placement, or lacks a resource or quota.
+            Failure: the host is fenced, has a retired placement of this VM, or lacks the dedicated
+                resources or the port. Any role but home must also fit the quotas for the host's
+                cluster.
         """
         draft = self.draft
         vm = self.vm

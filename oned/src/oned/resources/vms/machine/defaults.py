@@ -36,7 +36,10 @@ class Defaults:
         return not set(names).isdisjoint(chain(*(holder.names() for holder in self._templates)))
 
     def single(self, name: str) -> str:
-        """Return the first valid default for a plain attribute, or "" if there is none."""
+        """Return the first valid default for a plain attribute.
+
+        Returns "" if there is none, or the zone's level is too low for such defaults.
+        """
         values = (
             SINGLES[name].read(template.get(name), "")
             for template in self._templates

@@ -323,10 +323,9 @@ def prefer_q35(call: Call, vm: Vm) -> None:
 
 
 def has_former_default(vm: Vm) -> bool:
-    """Return True if the VM uses UEFI and has machine type pc only because that was once the
-    default.
+    """Return True if the VM uses UEFI on machine type pc only because that was once the default.
 
-    A new VM from the same template would get q35.
+    A new VM from the same template would get q35. Returns False for a legacy VM.
     """
     return firmware(vm) != "BIOS" and not machine_type(vm) and not is_legacy(vm)
 
@@ -424,9 +423,10 @@ def check_password(given: Template, stored: Template) -> None:
 
 
 def complete_graphics(values: dict[str, str], random_password: str) -> None:
-    """Set PASSWD in the GRAPHICS ``values`` if RANDOM_PASSWD asks for one, and truncate it.
+    """Truncate PASSWD in the GRAPHICS ``values`` to the length that the console checks.
 
-    If TYPE names no console, clear ``values`` instead.
+    A missing PASSWD is first set to ``random_password``, if RANDOM_PASSWD asks for that. If TYPE
+    names no console, clear ``values`` instead.
     """
     if values.get("TYPE", "NONE") == "NONE":
         values.clear()

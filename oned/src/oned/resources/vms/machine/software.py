@@ -52,8 +52,10 @@ def refusals(vm: Vm, call: Call | None = None) -> Callable[[Host], str]:
 
 
 def check(call: Call, vm: Vm, host: Host) -> None:
-    """Raise ``Failure`` if the host lacks the emulator, machine type, firmware or TPM for the
-    VM.
+    """Raise ``Failure`` if the host reports that it lacks software that the VM needs.
+
+    That is the emulator, machine type, firmware or TPM. The first two are not checked if the VM or
+    its defaults set an EMULATOR.
     """
     if lack := refusals(vm, call)(host):
         raise action_error(
@@ -84,7 +86,10 @@ def _has_other_emulator(call: Call, vm: Vm, host: Host) -> bool:
 
 
 def _lack_of_qemu(needs: _Needs, host: Host) -> str:
-    """Return a message if the host's QEMU lacks the architecture or machine type, or else ""."""
+    """Return a message if the host's QEMU lacks the architecture or machine type, or else "".
+
+    Only a versioned machine type of the host's own architecture is checked.
+    """
     if needs.architecture and _lacks(host, "GUEST_ARCHS", needs.architecture):
         return f"No QEMU for {needs.architecture}"
     # Only versions differ between hosts, and a host lists those of its own architecture.

@@ -43,7 +43,8 @@ _Nics: TypeAlias = Sequence[Mapping[str, str]]
 def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
     """Remove a new VM's NIC, PCI and NIC_ALIAS from its user template, and return them resolved.
 
-    Takes their leases, and moves NIC_DEFAULT to ``vm.spec``.
+    Takes their leases, and moves NIC_DEFAULT to ``vm.spec``. An automatic NIC gets no lease until
+    its network is chosen.
     """
     defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
     for key in _NAMING:

@@ -143,8 +143,9 @@ class Adopt(Operation):
 
 
 def refuse(draft: Draft, vm: Vm, reason: str) -> None:
-    """Give a VM a failed adoption with ``reason`` in ERROR, so that it accepts no other
-    operation.
+    """Give a VM a failed adoption, with ``reason`` in its ERROR.
+
+    That blocks ordinary operations, but not ``onevm recover``.
     """
     with store.editing(draft, vm) as run:
         caller = run.call.caller

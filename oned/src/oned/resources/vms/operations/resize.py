@@ -65,12 +65,12 @@ class Resize(Operation):
     enforce: bool = True
 
     def begin(self, run: Run) -> Next:
-        """Validate the new size, and write it into the VM.
-
-        Commit unless a running guest must change.
+        """Validate the new size, write it into the VM, and commit unless a running guest must
+        change.
 
         In that case continue with ``resize``. Until the host confirms it, the VM records the larger
-        of each old and new value. A VM on a host also gets a new history record.
+        of each old and new value. If the size changes, a VM on a host also gets a new history
+        record.
         """
         vm = run.vm
         is_live = run.began_in is State.RUNNING

@@ -44,7 +44,7 @@ def build_request(
     """Return the capacity that a VM needs, and the tests that its first or next host must pass.
 
     For a VM that already has a host, the console port and the right to its datastore are not
-    tested: it keeps the datastore, and gets another port if its own is taken.
+    tested: it keeps the datastore, and the migration reserves the port.
 
     ``keeps_memory`` means that the guest moves without a reboot. ``checks_quota`` also tests
     cluster quotas. ``planned`` has the target hosts of other VMs whose migrations have not begun,

@@ -21,8 +21,8 @@ _STEERING = ("SCHED_REQUIREMENTS", "SCHED_RANK", "SCHED_DS_REQUIREMENTS", "SCHED
 def of(call: Call, vm: Vm) -> Caller:
     """Return the VM's owner as a ``Caller``, for permission checks.
 
-    It has only one group if the VM or this call comes from a login token that is limited to that
-    group.
+    It is limited to one group if the VM has a group restriction (``vm.egid``), or if the owner is
+    no administrator and makes this call with a login token for one group.
     """
     user = call.peek(User, vm.uid)
     groups = frozenset(user.groups if user else ())

@@ -88,10 +88,11 @@ class _Targets:
     def search(
         self, guest: Guest, hosts: Sequence[Bin], planned: Mapping[int, int]
     ) -> Sliced[Bin | None]:
-        """Return the first of ``hosts`` that suits the guest; None if none does, or it cannot
-        migrate.
+        """Return the first of ``hosts`` that suits the guest, or None if none does.
 
-        ``planned`` has the target hosts of the plan's other migrations, by VM ID.
+        Also returns None if the guest cannot migrate, or a trial migration to that host is refused.
+        No further host is tried then. ``planned`` has the target hosts of the plan's other
+        migrations, by VM ID.
         """
         with suppress(Failure):
             vm = plans.load_movable(self._call, guest.oid, guest.host_id)

@@ -40,7 +40,7 @@ def screen(call: Call, oid: int, offers: Offers) -> Screening:
 
 
 def keeps_memory(call: Call, vm: Vm) -> bool:
-    """Whether the scheduler would move the VM's guest without a reboot."""
+    """Return True if the VM is RUNNING, and the scheduler would move it without a reboot."""
     settings = call.config.migration
     return (
         vm.lifecycle_state is State.RUNNING
@@ -96,8 +96,10 @@ def choose_host(
 def carry_out(call: Call, oid: int, host_id: int | None) -> None:
     """Start moving a VM to ``host_id``, or remove it from the queue if RESCHED is no longer set.
 
-    A VM on a fenced host is evacuated instead of migrated. Nothing starts if there is no monitored
-    target, or the VM is locked or in the wrong state. Raise ``Failure`` if the move is refused.
+    A VM on a fenced host is evacuated instead of migrated. Does nothing if there is no monitored
+    target, or the VM is locked. Raises ``Failure`` if the move is refused, as in a state that
+    allows no migration. If only an open operation, such as a backup, blocks it, the VM stays
+    queued.
     """
     vm = call.load(Vm, oid)
     settings = call.config.migration

@@ -64,7 +64,11 @@ def _day(action: ScheduledAction, time: int) -> int:
 
 
 def after_run(action: ScheduledAction, now: int) -> ScheduledAction:
-    """Return a copy of an action that has run at ``now``, with the next time of a repeated one."""
+    """Return a copy of an action that has run at ``now``.
+
+    A repeated action gets its next time, unless that was its last run. A limit on the number of
+    repetitions is counted down.
+    """
     done = action._replace(done=now, message="")
     if action.period == Repeat.NONE:
         return done

@@ -111,7 +111,10 @@ def show(vm: Vm, booked: Mapping[int, Device]) -> None:
 
 
 def show_guest_addresses(vm: Vm) -> None:
-    """Write the guest's address of each device into its vector and into the context."""
+    """Write each PCI device's address in the guest into its vector, and into any CONTEXT.
+
+    A device whose address is left to libvirt is skipped.
+    """
     if not (vectors := vm.spec.vectors("PCI")):
         return
     layout = bus_addresses.current(vm)
