@@ -113,8 +113,9 @@ def _refuse_solo_start(owner: Owner) -> None:
 def named(config: Config, environment: Environment) -> Environment:
     """Return the environment with this server's name in its zone, which may not be the host name.
 
-    The name is ONED_SERVER_NAME, else that of the member with SERVER_ID in the database, else that
-    of the only certificate in the peer directory.
+    The name is ONED_SERVER_NAME if that differs from the host name, else that of the member with
+    SERVER_ID in the database, else that of the only server certificate with a key in the peer
+    directory. Without any of these, or for a solo server, the environment is unchanged.
     """
     if config.federation.solo or environment.server_name != socket.gethostname():
         return environment

@@ -80,7 +80,8 @@ def _by_id(
 ) -> Iterator[str]:
     """Yield a warning for each ID at the XML paths in ``named`` whose object does not exist.
 
-    Security groups that the caller may not use are reported too.
+    Only the first ``_VALUES_MAX`` values of a path are checked. Security groups that the caller may
+    not use are reported too.
     """
     referenced: dict[tuple[str, ObjectType], set[int]] = {}
     for path, kind in named.items():
@@ -114,7 +115,8 @@ def _forbidden(call: Call, groups: list[int]) -> Iterator[str]:
 def _by_name(call: Call, body: str) -> Iterator[str]:
     """Yield a warning for each missing object that a VM template refers to by name and owner.
 
-    A name without an owner depends on the instantiating user, so it is not checked.
+    Only the first ``_VECTORS_MAX`` vectors of each kind are checked. A name without an owner
+    depends on the instantiating user, so it is not checked.
     """
     for vector, key, kind in _BY_NAME if _OWNERS.may_be_in(body) else ():
         stored = objects.path_in(ObjectType.TEMPLATE, f"TEMPLATE/{vector}").elements(body)

@@ -257,8 +257,11 @@ def _without(configuration: Configuration, server_id: ServerId) -> Configuration
 def _reset_server(call: Call, oid: int, number: int) -> int:
     """Set ``call.effect`` to send server ``number`` a database snapshot. Return the zone's ID.
 
+    Nothing is sent to a server that the zone's row lists, but that is no Raft member.
+
     Raises:
-        Failure: the server is unknown, or is the leader.
+        Failure: ``oid`` is another zone, the caller lacks the right, or the server is unknown or is
+            the leader.
     """
     _require_own(call, oid, "Servers have to be deleted through the target zone endpoints")
     zone = _obtain(call, oid)

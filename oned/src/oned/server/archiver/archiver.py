@@ -179,9 +179,10 @@ class Archiver:
         return min(self._backlog(), self._settings.backlog)
 
     async def _run(self) -> None:
-        """Run rounds when they are due, until ``close``, and then append the remaining entries.
+        """Run rounds when they are due, until ``close``.
 
-        The workers are stopped whenever the term or the leader changes.
+        A server that was the confirmed leader at shutdown, or still has to assist, then appends
+        once more. The workers are stopped whenever the term or the leader changes.
         """
         role = None
         due = 0.0

@@ -73,7 +73,8 @@ def call(
     ``context`` must trust only the zone's CA.
 
     Raises:
-        JoinError: the other end is not the zone's CA, or refuses the request.
+        JoinError: the other end is unreachable or not the zone's CA, refuses the request, or sends
+            an invalid answer.
     """
     text = _exchange(address, context, "POST", path, msgspec.json.encode(question))
     try:

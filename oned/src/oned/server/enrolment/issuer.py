@@ -95,9 +95,10 @@ class Issuer:
         return _answer(successions.read(self._zone.authority))
 
     async def _readmit(self, request: web.Request) -> web.Response:
-        """Issue a certificate to a member that has no valid one, but still has its latest key.
+        """Issue a peer certificate to a member whose request is for its latest recorded key.
 
-        Any other client gets status 403.
+        This needs no client certificate, so it serves members that have no valid one. A non-member,
+        or a request for another key, gets status 403.
         """
         asked = await _read(request, messages.ReturnRequest)
         name = asked.server

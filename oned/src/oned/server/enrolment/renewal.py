@@ -268,7 +268,8 @@ def renew(
         The certificates that were replaced.
 
     Raises:
-        OnedError: the CA refuses, or files cannot be written. The current files stay in use.
+        OnedError: this machine's clock differs from the zone's time, the CA refuses or is
+            unreachable, or a file cannot be written. Files that were already replaced stay so.
     """
     check_clock(environment.var / "one.db")
     return replace_due(config, environment, source, now or datetime.now(UTC))

@@ -30,7 +30,8 @@ def catch_up(config: Config, environment: Environment, authority: Path) -> list[
     certificate is missing or not valid yet.
 
     Raises:
-        OnedError: one needs renewal, and the CA refuses or cannot be reached.
+        OnedError: one needs renewal, and the CA refuses or cannot be reached. Also if a local file
+            is unusable, or the local CA is another zone's.
     """
     own = config.peer.directory / f"{environment.server_name}.crt"
     if config.federation.solo or environment.pod_name or not own.exists():

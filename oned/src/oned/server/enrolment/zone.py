@@ -152,7 +152,8 @@ class Zone:
     def credentials(self) -> dict[str, str]:
         """Return the text of the login and key files of oneadmin and the services, by file name.
 
-        Raise ``JoinError`` if oneadmin's is missing.
+        Files over ``CREDENTIAL_BYTES`` are left out, except oneadmin's login. Raise ``JoinError``
+        if that is missing, or a file cannot be decoded.
         """
         own = self.environment.auth_file
         if not own.is_file():

@@ -80,8 +80,8 @@ class Keys(Repeated[Facts]):
     async def check(self) -> Mapping[str, str]:
         """Check the keys, the LDAP file, the API certificate and the archives' locations.
 
-        Return a phrase for each fault, by the fault's name. Report none of these while the database
-        is unreadable.
+        Return a phrase for each fault, by the fault's name. While the database is unreadable, the
+        only fault reported is that reading the files hangs.
         """
         if (from_files := await self._files.result(self._look)) is None:
             return {"": _HANGS.format("its keys")}

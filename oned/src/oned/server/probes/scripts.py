@@ -130,7 +130,9 @@ class Scripts(Repeated[Facts]):
 
 
 def _digest(path: Path) -> str:
-    """Return a shortened SHA-256 of a script, or "" if it cannot be read."""
+    """Return a shortened SHA-256 of a script's first ``SCRIPT_BYTES_MAX``, or "" if it is
+    unreadable.
+    """
     try:
         with path.open("rb") as file:
             return hashlib.sha256(file.read(SCRIPT_BYTES_MAX)).hexdigest()[:16]

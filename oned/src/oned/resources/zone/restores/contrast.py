@@ -174,9 +174,9 @@ def _progress(version: Version) -> tuple[int, str, str] | None:
 
 
 def of_domain(expected: Version, domain: Domain) -> Iterator[str]:
-    """Yield a clause for each drive or NIC in which the guest ``domain`` differs from ``expected``.
+    """Yield a clause for each drive or NIC that the guest ``domain`` has beyond ``expected``.
 
-    Missing ones are not reported while an operation is running.
+    Unless an operation is running, also yield one for each hard disk or NIC that it lacks.
     """
     spec = expected.vm.spec
     present = {f"drive {disk['target']}" for disk in domain["disks"]}
@@ -191,7 +191,7 @@ def of_domain(expected: Version, domain: Domain) -> Iterator[str]:
 
 
 def of_directory(expected: Version, directory: Directory, *, is_imported: bool) -> Iterator[str]:
-    """Yield a clause for each disk, snapshot or memory file that differs from ``expected``.
+    """Yield a clause for each unexpected disk, snapshot or memory file, and each missing hard disk.
 
     Missing disks and unexpected saved memory count only for a VM that is on a host and has no
     operation. If the zone ``is_imported``, snapshots and saved memory are ignored, because files

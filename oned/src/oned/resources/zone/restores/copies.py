@@ -69,7 +69,8 @@ def activate(call: Call, copy: Copy, *, check_only: bool, force: bool) -> origin
     With ``force``, no server or host is asked, now or later.
 
     Raises:
-        Failure: the copy is a standby, or it is to be activated while the original is alive.
+        Failure: the copy is a standby, or it is to be activated without ``force`` while the
+            original shows signs of life.
     """
     if standby.read(call.reader) is not None:
         raise activation.refusal(call.reader)

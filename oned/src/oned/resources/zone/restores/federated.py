@@ -41,7 +41,7 @@ def why_no_rollback(own: Membership, later: Membership) -> str:
 
 
 def notes(own: Membership, later: Membership, *, is_held: bool = False) -> list[str]:
-    """Return notes on a restore's effects in the federation; none for an unfederated zone.
+    """Return notes on a restore's effects in the federation; none if neither membership has one.
 
     Args:
         own: of the restored zone.

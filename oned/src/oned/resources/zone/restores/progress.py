@@ -79,9 +79,10 @@ def refresh(call: Call, batch: Mapping[int, Sighting]) -> None:
 
 
 def places_to_watch(call: Call, oid: int) -> set[str]:
-    """Return the names of the sources where the differing VM ``oid`` was seen, or is expected.
+    """Return the names of the sources where the differing VM ``oid`` was seen, and of its hosts.
 
-    The set is empty if the VM does not differ.
+    Its hosts are those of its placements, in the database or in its record. The set is empty if the
+    VM does not differ.
     """
     difference = differences.load(call.reader, oid)
     vm = call.peek(Vm, oid)

@@ -125,7 +125,7 @@ def _addresses(call: Call, nic: Mapping[str, str]) -> Iterator[tuple[int, int, i
 
 
 def _networks(call: Call, nic: Mapping[str, str]) -> list[Network]:
-    """Return a NIC's network. If the zone lacks it, return those with its name or bridge."""
+    """Return the network with a NIC's ID and name, or else all those with its name or bridge."""
     name = nic.get("NETWORK", "")
     bridge = nic.get("BRIDGE", "")
     own = call.peek(Network, int(nic.get("NETWORK_ID", -1)))
@@ -142,7 +142,7 @@ def change(
 ) -> None:
     """Change a VM's holds from ``before`` to ``after``.
 
-    What several VMs use stays held until the last one releases it.
+    An address or image that several VMs use stays held until the last one releases it.
 
     With ``keeps_holds``, released addresses and images stay as if an administrator had held them.
     """
@@ -205,7 +205,8 @@ def _hold_image(draft: Draft, oid: int) -> None:
 def _release_image(draft: Draft, oid: int, *, keeps_lock: bool) -> None:
     """Count one VM fewer that holds an image. The last one restores the image's former lock.
 
-    With ``keeps_lock``, the hold's lock stays for good.
+    A lock that was changed since is left alone. With ``keeps_lock``, the hold's lock stays for
+    good.
     """
     if (hold := _IMAGES.drafted(draft, oid)) is None:
         return

@@ -118,13 +118,15 @@ def _promote(call: Call, oid: int, mode_name: str) -> str:
     """Make this standby an active zone, and return a report as XML.
 
     ``mode_name`` is "planned" (after a handover), "disaster" (without one), "force" (without checks
-    of the primary and the archive), or "drill", which only reports. A federated zone also gets a
-    new federation key, and oneadmin gets the primary's password.
+    of the primary and the archive), or "drill", which only reports. In a federation, oneadmin gets
+    the primary's password, and the zone's federation key is replaced; if that is impossible, the
+    report says so. Except for a drill, repeating the call on a promoted, active zone succeeds
+    without a change.
 
     Raises:
-        Failure: the zone is not a complete standby. For "planned" and "disaster", also if the
-            standby lags or the primary is alive, and for "planned" if the archive shows no
-            handover.
+        Failure: the mode is unknown, or the zone is not a complete standby. For "planned" and
+            "disaster", also if the standby lags or the primary is alive, and for "planned" if the
+            archive shows no handover.
     """
     _own_zone(call, oid)
     try:
