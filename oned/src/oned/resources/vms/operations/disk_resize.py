@@ -41,8 +41,8 @@ class ResizeDisk(DiskChange):
     def begin(self, run: Run) -> Next:
         """Validate and record the new size, reserve the space, and continue with ``grow``.
 
-        Also start a new history record. The next backup will be a full one if backups include this
-        disk.
+        A VM on a host also gets a new history record. The next backup will be a full one if backups
+        include this disk.
         """
         disk = self.disk(run)
         self.former_mb = int(disk["SIZE"])
