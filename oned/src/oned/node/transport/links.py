@@ -52,6 +52,7 @@ class Link:
         self._reliable_queue: deque[bytes] = deque()
         self._must_knock = False
         self._wake = asyncio.Event()
+        self._refusal = ""
         self._tasks = Supervisor()
         self._tasks.keep("peer writer", self._write, peer=name)
 
@@ -139,6 +140,8 @@ class Link:
 
     async def close(self, refusal: str = "", farewell: Frame | None = None) -> None:
         """Close the connection, after sending ``farewell``, with ``refusal`` as the reason."""
+        # Closing wakes the receiver, which closes too, and may be the one that sends the reason.
+        refusal = self._refusal = self._refusal or refusal
         await self._tasks.stop()
         with contextlib.suppress(ConnectionError, TimeoutError, aiohttp.ClientError):
             if farewell is not None:
