@@ -105,6 +105,23 @@ async def test_a_leader_whose_database_is_deleted_hands_over(tmp_path):
         assert "database" in [each["name"] for each in found]
 
 
+async def test_a_lone_server_refuses_writes_until_its_database_file_is_back(tmp_path):
+    async with running(tmp_path, 1) as zone, aiohttp.ClientSession() as http:
+        client = Client(http, zone.endpoints()["server-0"], session=zone.session)
+
+        async def refuses():
+            _, answer = await client.call("one.document.allocate", "NAME=d", 7)
+            return "the database file is gone" in str(answer)
+
+        async def accepts():
+            return (await client.call("one.document.allocate", "NAME=d", 7))[0] == "ok"
+
+        moved = zone.database("server-0").rename(tmp_path / "moved")
+        await within(GENEROUS_SECONDS, refuses)
+        moved.rename(zone.database("server-0"))
+        await within(GENEROUS_SECONDS, accepts)
+
+
 async def test_a_full_disk_is_named_to_whoever_checks_through_that_server(tmp_path):
     async with running(tmp_path, 1) as zone, aiohttp.ClientSession() as http:
         client = Client(http, zone.endpoints()["server-0"], session=zone.session)

@@ -131,6 +131,7 @@ class Changes:
         ask: sends a decision's query to a host, on behalf of the user with this id.
         forward: has the master zone run a call, or returns None if this zone is to run it.
         federation_changed: called after a change of the zone's role, or of its federation's log.
+        loses_writes: returns True if the only server's database file is gone.
         is_held: clients' writes wait, because the zone may have gone back in time.
     """
 
@@ -140,6 +141,7 @@ class Changes:
         self.forward: Forward | None = None
         self.federation_changed: Callable[[], None] = lambda: None
         self.is_held = False
+        self.loses_writes: Callable[[], bool] = lambda: False
         self.outbox = Outbox(services)
         self.effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
@@ -373,11 +375,14 @@ class Changes:
         )
 
     def _refuse_if_stalled(self, method: Method, caller: Caller) -> None:
-        """Raise a transient ``Failure`` for a client's call while the servers' disks hang.
+        """Raise a transient ``Failure`` for a client's call that cannot be stored now.
 
-        Otherwise the calls would pile up. A leadership transfer is still allowed.
+        Calls would pile up behind disks that hang, and be lost in a database file that is gone.
+        A leadership transfer is still allowed.
         """
         is_client = caller is not SERVER and method.name != "one.zone.transferleader"
+        if is_client and self.loses_writes():
+            raise transient("Nothing was changed: the database file is gone, see 'onezone check'")
         if is_client and self.services.database.status().is_stalled:
             raise transient(
                 "Cannot process request, the servers' disks do not answer: see 'onezone check'"

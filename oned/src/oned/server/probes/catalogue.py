@@ -51,15 +51,17 @@ def build(
     api.on_cleartext = cleartext.note
     name = environment.server_name
     network = Network(name, hooks, lambda: roles_of(node, name))
+    disk = machine.Disk(
+        node.store.path,
+        is_readable,
+        has_peers=has_peers,
+        last_index=lambda: node.core.log.last_index,
+    )
+    api.changes.loses_writes = disk.loses_writes
     return [
         machine.Cpu(has_peers),
         Descriptors(),
-        machine.Disk(
-            node.store.path,
-            is_readable,
-            has_peers=has_peers,
-            last_index=lambda: node.core.log.last_index,
-        ),
+        disk,
         Address(hooks, leads),
         ApiPort(environment.server_name, node.configuration),
         *([network] if config.raft.floating_ip_check else []),

@@ -108,7 +108,7 @@ class Disk(pace.DiskProbe):
         self._database = database
         self._directory = database.parent
         self._is_deleted = False
-        self._inode: int | None = None
+        self._inode: int | None = -1
         self._shortage = ""
         self._is_working = is_working
         self._failures = 0
@@ -135,6 +135,10 @@ class Disk(pace.DiskProbe):
             yield DATABASE.found(f"cannot write to {self._directory}: {self._error}")
         if self._shortage:
             yield DISK_SPACE.found(f"has a nearly full disk: {self._shortage} in {self._directory}")
+
+    def loses_writes(self) -> bool:
+        """Return True if the database's file is gone, and no peer keeps a copy of new writes."""
+        return self._is_deleted and not self._has_peers()
 
     async def run(self) -> None:
         """Check the disk in a thread, until cancelled."""
@@ -178,12 +182,15 @@ class Disk(pace.DiskProbe):
         return self._now() < min(self._alone_until, self._sync_due_at)
 
     def _look_for_database(self) -> None:
-        """Record whether the database file that this process has open was deleted or replaced.
+        """Record whether this process's open database file was deleted, moved or replaced.
 
         Another file under its name is no fault if the server has opened that one.
         """
         inode = self._database.stat().st_ino if self._database.exists() else None
-        if self._is_deleted or inode != self._inode:
+        if inode is None and self._inode is None and self._is_working():
+            # It is missing for the second time. Recovery leaves the name free only for a moment.
+            self._is_deleted = True
+        elif self._is_deleted or inode != self._inode:
             deleted = f"{self._database.resolve()} (deleted)"
             self._inode = inode
             self._is_deleted = deleted in _open_files()
