@@ -129,6 +129,8 @@ def test_backups_are_listed_and_deleted(database, tmp_path, capsys):
         assert run(name, "-j", folder.as_uri()) == 0
         (found,) = json.loads(capsys.readouterr().out)
         assert (found["location"], found["size"] > 0) == (location, True)
+    assert run("backup-list", location) == 0
+    assert "is not a directory" in capsys.readouterr().err
     for name in ("backup-delete", "delete"):
         assert run(name, location) == 0
     assert list(folder.iterdir()) == []
@@ -341,3 +343,9 @@ def test_fsck_refuses_what_is_no_database_of_a_zone(database, tmp_path, capsys):
         assert run("fsck", "-s", tmp_path / name) == 255
         assert name in capsys.readouterr().err
     assert run("fsck", "--repair", "-s", database) == 255
+
+
+def test_the_version_of_an_empty_file_is_that_it_holds_no_zone(tmp_path, capsys):
+    (empty := tmp_path / "empty").touch()
+    assert run("version", "-s", str(empty)) == 1
+    assert "holds no zone" in capsys.readouterr().err

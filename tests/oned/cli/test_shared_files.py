@@ -48,6 +48,7 @@ def test_a_server_keeps_what_is_its_own():
 
 
 def test_sections_come_and_go_with_the_source():
+    assert with_attributes("A=1", "A=2\nB=3", ["A", "B"]) == "A=2\nB=3\n"
     assert with_attributes("A = 1", "B = 2\nC = 3\nb = 4", ["B"]) == "A = 1\nB = 2\nb = 4\n"
     assert with_attributes("A = 1\nB = 2\nB = 3\nC = 4\n", "", "B") == "A = 1\n\n\nC = 4\n"
     shipped = default_text()

@@ -155,10 +155,10 @@ def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
             parts += [text[at:start], wanted.pop(name, "").removesuffix("\n")]
             at = end
     missing = [copied for copied in wanted.values() if copied]
-    rest = text[at:]
-    if missing and rest and not rest.endswith("\n"):
-        rest += "\n"
-    return "".join([*parts, rest, *missing])
+    replaced = "".join([*parts, text[at:]])
+    if missing and replaced and not replaced.endswith("\n"):
+        replaced += "\n"
+    return "".join([replaced, *missing])
 
 
 def _folded(text: str) -> str:

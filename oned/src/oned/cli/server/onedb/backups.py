@@ -298,7 +298,10 @@ def verify_backup(location: str, scratch: Path, *, start: bool, recovery_key: Pa
 @click.option("-j", "--json", "as_json", is_flag=True, help="Print JSON")
 def list_backups(folder: str, *, as_json: bool) -> None:
     """List the backups in a folder, the oldest first."""
-    backups = locations.place(folder).listed()
+    place = locations.place(folder)
+    if isinstance(place, locations.Directory) and not place.path.is_dir():
+        echo(f"Warning: {place.path} is not a directory.", err=True)
+    backups = place.listed()
     if as_json:
         rows = [asdict(entry) | {"modified": entry.modified.isoformat()} for entry in backups]
         echo(json.dumps(rows, indent=2))

@@ -55,8 +55,9 @@ def _versions(place: Path) -> tuple[list[_Version], int]:
         raise StorageError(f"there is no database {place}")
     with read_only(place) as connection:
         sql = "SELECT version, timestamp, comment FROM db_versioning ORDER BY oid"
-        versions = [_Version(*row) for row in connection.execute(sql)]
-        level = levels.level(connection)
+        has_table = connection.execute("PRAGMA table_info(db_versioning)").fetchall()
+        versions = [_Version(*row) for row in connection.execute(sql)] if has_table else []
+        level = levels.level(connection) if has_table else 0
     if not versions:
         echo(f"{place} holds no zone yet.", err=True)
     return versions, level
