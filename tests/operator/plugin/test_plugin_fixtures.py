@@ -101,6 +101,16 @@ async def test_a_report_has_the_fixtures_without_their_secrets(run, server, tmp_
     assert b"about the network" in files["events.yaml"]
 
 
+async def test_a_report_lacks_the_secrets_that_the_spec_names(run, server, tmp_path):
+    server.world.set_secret("directory", password="SECRET-in-a-log")
+    server.world.objects["OneZone", "zone"]["spec"]["ldap"] = {"secretRef": {"name": "directory"}}
+    server.logs["zone-0"] = b"bound with SECRET-in-a-log\n"
+    assert (await run("report", "zone", "-o", "out.zip")).exit_code == 0
+    with zipfile.ZipFile(tmp_path / "out.zip") as archive:
+        content = b"".join(map(archive.read, archive.namelist()))
+    assert (b"bound with" in content, b"SECRET-in" in content) == (True, False)
+
+
 async def test_explain_plans_fixtures_and_writes_nothing(run, server):
     world = server.world
     world.set("OneTemplate", "old", attributes={"CPU": 1})

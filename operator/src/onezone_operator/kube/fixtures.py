@@ -70,7 +70,7 @@ async def list_zone_secrets(kube: KubeApi, namespace: str) -> frozenset[str]:
     }
     for zone in await kube.list_objects(naming.KIND, namespace, selector=""):
         names.add(naming.ssh_secret_name(zone["metadata"]["name"]))
-        names.update(_named_secrets("", zone.get("spec")))
+        names.update(named_secrets("", zone.get("spec")))
     return frozenset(names)
 
 
@@ -85,7 +85,7 @@ async def list_passwords(
     return frozenset(passwords)
 
 
-def _named_secrets(field: str, value: Any) -> Iterator[str]:
+def named_secrets(field: str, value: Any) -> Iterator[str]:
     """Recursively yield the Secret names in ``value``, the content of a spec's ``field``.
 
     A reference is a dict with a ``name`` or ``secretName``, in a field whose name contains
@@ -93,13 +93,13 @@ def _named_secrets(field: str, value: Any) -> Iterator[str]:
     """
     if isinstance(value, list):
         for child in value:
-            yield from _named_secrets(field, child)
+            yield from named_secrets(field, child)
     elif isinstance(value, dict):
         name = value.get("name") or value.get("secretName")
         if "secret" in field.lower() and isinstance(name, str):
             yield name
         for key, child in value.items():
-            yield from _named_secrets(key, child)
+            yield from named_secrets(key, child)
 
 
 async def write_fixture_status(kube: KubeApi, fixture: F, status: FixtureStatus) -> F:

@@ -17,6 +17,7 @@ from onezone_operator import naming
 from onezone_operator.config import Settings
 from onezone_operator.errors import BadConfig, KubeError, NotFound, OperatorError, ZoneError
 from onezone_operator.kube import KubeReader
+from onezone_operator.kube.fixtures import named_secrets
 from onezone_operator.kube.observe import observe_kubernetes
 from onezone_operator.models.fixture import AnyFixture
 from onezone_operator.models.fixture_kinds import FIXTURES
@@ -199,6 +200,7 @@ async def gather_report(
         naming.ssh_secret_name(zone.name),
         zone.auth_secret_name,
         *_config_secrets(zone),
+        *named_secrets("", zone.spec.model_dump(mode="json", by_alias=True)),
     )
     for place, name in dict.fromkeys(
         [*((namespace, secret) for secret in own), *secrets_of(fixtures.found)]
