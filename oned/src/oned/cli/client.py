@@ -387,9 +387,9 @@ class Client:
 
 
 def _get_json(client: Client, path: str) -> Any:
-    """GET a short JSON document from the URL path ``path``, and return it parsed.
+    """GET ``path`` with the client's credentials, and return the JSON, whatever the HTTP status.
 
-    Return None if the request fails or times out, or the answer is not JSON.
+    Return None if the connection fails, or the first ``_JSON_BYTES`` bytes are not valid JSON.
     """
     import json  # noqa: PLC0415 (rarely needed)
 

@@ -77,8 +77,8 @@ def secret_values(secrets: Iterable[Manifest]) -> frozenset[bytes]:
     """Return the strings to redact: each Secret value, its base64 form, and its long lines.
 
     The password in oneadmin's ``user:password`` is also listed on its own. Values whose key ends in
-    ``.crt`` are left out, because certificates are public. Strings shorter than ``SECRET_MIN`` are
-    left out too.
+    ``.crt`` are left out, because certificates are public. So are PEM delimiters, and strings
+    shorter than ``SECRET_MIN``.
     """
     values: set[bytes] = set()
     for secret in secrets:

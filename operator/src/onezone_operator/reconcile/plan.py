@@ -349,7 +349,11 @@ def _plan_console(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _servers(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> int:
-    """Return how many servers need a certificate: the existing and the desired ones."""
+    """Return how many servers need a certificate.
+
+    That is the largest of the desired replicas, the StatefulSet's replicas, and the highest ordinal
+    of a member plus one.
+    """
     pods = observed.statefulset.replicas if observed.statefulset is not None else 0
     return max(zone.spec.replicas, pods, known_size(zone, diagnosis))
 

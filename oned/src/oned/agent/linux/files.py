@@ -203,7 +203,7 @@ def nearest_existing(path: str) -> str:
 
 
 def _refresh(directory: str) -> None:
-    """Refresh the NFS cache by opening each directory from the root down to this one."""
+    """Refresh the NFS cache by opening each directory on the path to this one. Ignore errors."""
     with suppress(OSError):  # The rest of the way is missing.
         for path in filter(None, accumulate(directory.split("/"), "{}/{}".format)):
             with suppress(PermissionError):

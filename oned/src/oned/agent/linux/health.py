@@ -141,7 +141,7 @@ class _Health:
         """Listen on the first free TCP port of each range, and return those ports.
 
         They are closed after a timeout, or by the next call. The kernel completes the handshakes,
-        so nothing is accepted or read.
+        so nothing is accepted or read. A range without a free port is left out.
         """
         _close(self._listeners)
         self._listeners = [listener for ports in candidates if (listener := _listen(ports))]

@@ -73,12 +73,12 @@ def _usage(reader: Reader, query: Statement) -> tuple[int, int, int | None]:
 
 
 def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:
-    """Return a function that raises ``Failure`` if storing an object would exceed DOCUMENT_QUOTA.
+    """Return a function that checks the new version of object ``oid`` against DOCUMENT_QUOTA.
 
-    The function takes the new version of the object ``oid``, and checks the user ``uid`` and the
-    object's group. User and group oneadmin have no limit, and nothing is checked if the caller is
-    an administrator. Concurrent calls are checked independently, so together they can exceed the
-    quota.
+    It raises ``Failure`` if the user ``uid`` or the object's group would exceed the quota. An
+    object that the owner already has passes unless it grows. Groups get ``group_factor`` times the
+    quota, or no limit if that is negative. User and group oneadmin, and administrators' calls, are
+    exempt. Concurrent calls can together exceed the quota.
     """
     quota = call.config.document_quota
     is_limited = quota.documents >= 0 or quota.size_mb >= 0

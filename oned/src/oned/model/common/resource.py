@@ -110,7 +110,8 @@ def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None
     """Return a ``Resource.quota`` hook that limits an object's XML to ``most`` characters.
 
     The hook takes (call, user ID, object ID), and returns a function that raises ``Failure`` for an
-    oversized object. A stored object passes if its template does not grow.
+    oversized object. A stored object passes if its template does not grow. For the kinds of the
+    first release, an oversized template may grow to the limit's next multiple.
     """
 
     def check(call: Call, oid: int, candidate: PoolObject) -> None:

@@ -73,6 +73,7 @@ class Segment(NamedTuple):
 
     @property
     def is_empty(self) -> bool:
+        """Whether it has no entries, and only proves that nothing changed until its time."""
         return self.after == self.end.at
 
     @property

@@ -70,7 +70,7 @@ class Offers:
             self.ranking.put(oid, None)
 
     def put_datastore(self, oid: int, datastore: Datastore | None) -> None:
-        """Add or update a datastore, or remove it unless it is an enabled system datastore."""
+        """Store ``datastore`` if it is an enabled system datastore. Otherwise remove ``oid``."""
         self.datastores.pop(oid, None)
         if datastore and datastore.is_system and datastore.is_enabled:
             self.datastores[oid] = datastore

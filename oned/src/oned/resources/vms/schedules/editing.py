@@ -107,7 +107,11 @@ def _follow_owner(draft: Draft, vm: Vm) -> None:
 
 
 def check_update(vm: Vm, old: Template) -> None:
-    """Refuse new actions in USER_TEMPLATE, where they would never run."""
+    """Raise ``Failure`` if an update adds a scheduled action to USER_TEMPLATE.
+
+    It would never run there. Vectors pass if they are empty, have an existing action's ID, or were
+    in ``old``, the previous USER_TEMPLATE.
+    """
     known_ids = {
         str(action_id) for action_id in vm.sched_actions
     }  # clients may repeat the VM's TEMPLATE

@@ -49,7 +49,7 @@ def needs_keeper(run: Run, *, keeps_memory: bool) -> bool:
 
 
 def has_files(vm: Vm, *, keeps_memory: bool) -> bool:
-    """Return True if the VM's directory has a checkpoint, disks or firmware state to keep."""
+    """Return True if ``keeps_memory`` is set, or the VM defines file disks or firmware state."""
     return bool(keeps_memory or volumes.files(vm.spec.vectors("DISK")) or firmware.state_files(vm))
 
 

@@ -244,7 +244,8 @@ class Judge:
 
         A VM that differs gets its difference stored, and one that agrees gets it deleted. Its
         standing is updated. If a host has a different VM with the same ID, that is stored as a
-        difference in either case.
+        difference in either case. Storing a difference locks a VM that has not ended, reserves its
+        addresses and images, and advances the ID counters.
         """
         was_managed = case.is_managed
         case = self._verdicts.of_known(case, known) if known else self._verdicts.of_unknown(case)

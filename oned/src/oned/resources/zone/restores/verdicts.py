@@ -105,7 +105,7 @@ class Verdicts:
         Files count only if the VM was not found in its own place, now or before (``is_found``).
 
         Unfinished copies, files that their own record places there, and leftovers that are due to
-        be removed do not count.
+        be removed do not count. Nor do directories that hold only a record.
         """
         places = expected.placements
         is_found |= any(seen.directory_of(place) for seen in case.sightings for place in places)

@@ -109,7 +109,10 @@ class Chain:
         return bool(await self._backing(self._path))
 
     async def reserved_number(self) -> int:
-        """Return the snapshot ID whose file name the running domain still uses; -1 if none."""
+        """Return n if the running domain still names this disk ``<disk>.snap/<n>``, or else -1.
+
+        New snapshots must not take that ID.
+        """
         name = basename(await self._former_name())
         return int(name) if name.isdecimal() else -1
 
