@@ -49,8 +49,9 @@ class Witnesses:
         return ""
 
     async def ask(self, hosts: Iterable[str], term: int, seconds: float) -> None:
-        """Read the marks of the hosts that answer in time, and commit whether they prove a
-        revert.
+        """Read the marks of the hosts that answer in time, and store any evidence of a revert.
+
+        This ends the zone's wait for its hosts, even if none answers.
         """
         outputs: dict[str, str] = {}
         logins = asyncio.Semaphore(CONCURRENT_LOGINS)
