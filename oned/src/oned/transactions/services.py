@@ -27,6 +27,7 @@ from oned.model.tables.rows import Key
 from oned.transactions.audit import Audit
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.fair_scheduling import Turns
+from oned.transactions.hashing import Hasher
 from oned.transactions.streams import NoStreams, Streams
 from oned.transactions.vault import Vault
 
@@ -120,6 +121,7 @@ class TransactionServices:
         self.observed = Observed()
         self.streams: Streams = NoStreams()
         self.turns = Turns(sources.now)
+        self.hasher = Hasher()
         self.vault = Vault(keys)
         self.observed.key_file = self.vault.read
         self.sources = sources

@@ -2,7 +2,8 @@
 
 A handler cannot await. If its work needs more than one slice, it ends with ``Unfinished``. The
 server then finishes the work with pauses, and runs the handler again, which finds the cached
-result. See ``oned.model.calls.slices``.
+result. See ``oned.model.calls.slices``. Slow password hashes are obtained in the same way, but are
+computed in a thread.
 
 *Exclusive* work takes a server-wide lock when it pauses, so that only one call at a time runs such
 work.
@@ -11,13 +12,15 @@ work.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Hashable, Iterator
+from collections.abc import Awaitable, Callable, Hashable, Iterator, Sequence
 from typing import Any, Self, TypeVar, cast
 
 from oned.model.access.callers import Caller
+from oned.model.accounts.passwords import HashInput
 from oned.model.calls.call import Call, Facts
-from oned.model.calls.failures import Failure
+from oned.model.calls.failures import Failure, transient
 from oned.model.calls.slices import Paced, Steps, Unfinished
+from oned.transactions import hashing
 from oned.transactions.fair_scheduling import pause
 from oned.transactions.readers import Current
 from oned.transactions.services import TransactionServices, ZoneState
@@ -27,6 +30,14 @@ T = TypeVar("T")
 
 class _NeedsLock(Unfinished):
     """Exclusive work has to start again once its call has the lock."""
+
+
+class _NeedsHashes(Unfinished):
+    """A handler needs the slow password hashes of ``inputs``."""
+
+    def __init__(self, inputs: Sequence[HashInput]) -> None:
+        super().__init__(iter(()))
+        self.inputs = inputs
 
 
 class LongWork:
@@ -87,6 +98,24 @@ class LongWork:
             raise outcome
         return cast("T", outcome)
 
+    def slow_hashes(self, inputs: Sequence[HashInput]) -> list[str]:
+        """Return the cached hashes of ``inputs``. This implements ``Call.slow_hashes``.
+
+        Raises:
+            Unfinished: some have yet to be computed. Pass this to ``resume``.
+        """
+        if missing := [hash_input for hash_input in inputs if hash_input not in self._results]:
+            raise _NeedsHashes(missing)
+        return [self._results[hash_input] for hash_input in inputs]
+
+    async def _compute_hashes(self, inputs: Sequence[HashInput]) -> None:
+        """Compute and cache the hashes one by one. Raise ``Failure`` if the queue is full."""
+        for hash_input in inputs:
+            job = hashing.Job(f"user {self._uid}", hash_input)
+            if (slow_hash := await self._services.hasher.submit(job)) is None:
+                raise transient(hashing.BUSY)
+            self._results[hash_input] = slow_hash
+
     def _run(self, key: Hashable, steps: Steps[Any]) -> Iterator[None]:
         """Run ``steps``, yield after each slice, and cache the result or failure under ``key``."""
         try:
@@ -100,8 +129,11 @@ class LongWork:
 
         This first waits for one of the user's slots for long calls. If exclusive work was stopped
         because it lacked the lock, the lock is acquired instead, and the next run restarts the
-        work. Slot and lock are held until the ``with`` block ends.
+        work. Slot and lock are held until the ``with`` block ends. Password hashes need neither.
         """
+        if isinstance(unfinished, _NeedsHashes):
+            await self._compute_hashes(unfinished.inputs)
+            return
         if self._slot is None:
             await (slot := self._turns.places(self._uid)).acquire()
             self._slot = slot

@@ -37,6 +37,7 @@ from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
 from oned.template import Template, warnings
 
 if TYPE_CHECKING:
+    from oned.model.accounts.passwords import HashInput
     from oned.model.calls.registry import Method
 
 T = TypeVar("T", bound=PoolObject)
@@ -143,6 +144,9 @@ class LongWork(Protocol):
         server then completes the work and repeats the decision. With ``is_exclusive``, other calls
         with exclusive work wait until this call has ended.
         """
+
+    def slow_hashes(self, inputs: Sequence[HashInput]) -> list[str]:
+        """Return the cached hashes of ``inputs``, or raise ``Unfinished`` to have them computed."""
 
 
 class Call:
@@ -287,6 +291,15 @@ class Call:
         if self.long_work is None:
             return at_once(work(self))
         return self.long_work.result(self, key, work, is_exclusive=is_exclusive)
+
+    def slow_hashes(self, inputs: Sequence[HashInput]) -> list[str]:
+        """Return the slow password hash of each input. Do not call this within ``sliced`` work.
+
+        On a server, ``Unfinished`` ends this decision, which is repeated once a thread has them.
+        """
+        if self.long_work is None:
+            return [hash_input.compute() for hash_input in inputs]
+        return self.long_work.slow_hashes(inputs)
 
     def warn(self, *texts: str) -> None:
         """Add warnings to the reply, about input that is accepted but not applied as written."""

@@ -39,12 +39,16 @@ class Reactions:
     def __init__(self) -> None:
         self._by_model: dict[type[PoolObject], list[Reaction[Any]]] = {}
 
-    def of(self, model: type[T]) -> Callable[[Reaction[T]], Reaction[T]]:
-        """Return a decorator that registers a reaction to this event for ``model``."""
+    def of(self, model: type[T], *, is_first: bool = False) -> Callable[[Reaction[T]], Reaction[T]]:
+        """Return a decorator that registers a reaction to this event for ``model``.
+
+        With ``is_first``, it runs before the others.
+        """
 
         def register(react: Reaction[T]) -> Reaction[T]:
             """Register ``react`` for the model, and return it unchanged."""
-            self._by_model.setdefault(model, []).append(react)
+            reactions = self._by_model.setdefault(model, [])
+            reactions.insert(0 if is_first else len(reactions), react)
             return react
 
         return register
