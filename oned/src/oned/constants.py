@@ -32,6 +32,9 @@ TUNNEL_ERROR_HEADER = "X-One-Error"
 LEVEL = "ONED_LEVEL"
 """The row of ``system_attributes`` with the zone's level: see ``oned.model.tables.levels``."""
 
+CREDENTIAL_MIGRATIONS = "credentials-"
+"""The prefix of the names of the data migrations that protect stored credentials."""
+
 OPENNEBULA_VERSION = "7.4.0"
 """The version of OpenNebula whose API this implements, as ``one.system.version`` reports it."""
 

@@ -163,6 +163,7 @@ class Master:
             await self._peers.hear_keys(zone_id, request.successions)
         expelled = request.expelled if isinstance(request, Probe | Survey) else ()
         await self._peers.observe(request.epoch, expelled)
+        await self._peers.follow_protection(request)
         if self._services.membership.recovery and isinstance(
             request, Pull | Forward | Cleanup | Adopt
         ):

@@ -13,9 +13,11 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 import structlog
+from msgspec.structs import replace
 
 from oned.errors import ProposalError
 from oned.federation.awareness import Awareness
+from oned.model.accounts import protection
 from oned.model.calls.failures import Failure
 from oned.model.federation import membership
 from oned.model.federation.membership import MEMBERS, Epoch, MemberZone
@@ -29,6 +31,7 @@ from oned.model.federation.messages import (
 )
 from oned.model.federation.successions import Successions
 from oned.resources.federation import expulsions, keys, promotion, roles
+from oned.resources.zone.credentials import conversion
 from oned.transactions.changes import Changes
 
 PROBE_SECONDS = 5.0
@@ -74,11 +77,14 @@ class Peers:
     ) -> Reply:
         """Send a request to a zone, return its reply, and update ``refused_since``.
 
-        The request runs at most once.
+        The request runs at most once. If either zone protects its credentials, the other follows.
 
         Raises:
             LinkError: the zone refuses this one, or there is no reply in time.
+            Failure, ProposalError: the reply has protected rows, and this zone cannot follow.
         """
+        if self.services.membership.epoch and protection.is_on(self.services.database.reader):
+            request = replace(request, is_protected=True)
         try:
             async with asyncio.timeout(seconds):
                 reply = await self._send(zone, request)
@@ -88,7 +94,18 @@ class Peers:
             self.refused_since.setdefault(zone.zone_id, self.services.sources.now())
             raise
         self.refused_since.pop(zone.zone_id, None)
+        await self.follow_protection(reply)
         return reply
+
+    async def follow_protection(self, message: Request | Reply) -> None:
+        """Turn on the protection of credentials if a member's message says that it has done so.
+
+        This is no shared row, so that neither a restore nor a forced promotion can turn it off.
+        """
+        reader = self.services.database.reader
+        if message.is_protected and not protection.is_on(reader):
+            if min(message.epoch.level, membership.supported(reader)) >= membership.PROTECTION:
+                await self.changes.decide(conversion.begin)
 
     async def _send(self, zone: MemberZone, request: Request) -> Reply:
         """Send a request to ``zone``, and return the reply.

@@ -366,6 +366,15 @@ UNSEALED = Problem(
     " On Kubernetes, run 'kubectl onezone seal'.",
 )
 
+PLAIN_CREDENTIALS = Problem(
+    "plain_credentials",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "Credentials are not protected at rest, so a copy of the database is enough to log in",
+    "Run 'onezone protect-credentials', or set spec.protectCredentials on Kubernetes. Read"
+    " docs/how-to/protect-credentials.md first.",
+)
+
 ARCHIVE = Problem(
     "archive",
     Severity.DEGRADED,

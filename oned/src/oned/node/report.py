@@ -8,6 +8,7 @@ from typing import Any
 from oned import __version__
 from oned.fitness import stalls
 from oned.model import activation, takeover
+from oned.model.accounts import protection
 from oned.model.tables import backup_report
 from oned.node.corruption import CorruptionCheck
 from oned.node.levels import Levels
@@ -137,6 +138,7 @@ class Report:
             "level": self._levels.report(serves=serves),
             "activation": activation.phase(self._replica.store).value if serves else None,
             "activation_advice": activation.advice(self._replica.store) if serves else "",
+            "credentials": protection.state(self._replica.store).value if serves else None,
             "takeover": takeover.advice(self._replica.store) if serves else "",
             "backup": backup_report.read(self._replica.store)._asdict() if serves else None,
             "members": self._membership.report(now),

@@ -24,7 +24,7 @@ from oned.agent.protocol import Query, Result
 from oned.errors import Busy, NotLeader, ProposalError, TemplateError
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER, Caller
-from oned.model.accounts import users
+from oned.model.accounts import protection, users
 from oned.model.accounts.denials import DENIALS
 from oned.model.audit.records import Record
 from oned.model.calls.call import Call
@@ -76,6 +76,7 @@ _POLL_SECONDS = 0.05
 
 _USERS = users.KIND.table
 _MEMBERSHIP = Key(attributes.TABLE, "name", membership.NAME)
+_PROTECTION = Key(attributes.TABLE, "name", protection.ON.name)
 _OF_FEDERATION = (_MEMBERSHIP, *(Key(it.name) for it in (LOG, CLEANUPS, DENIALS, JOBS, PROGRESS)))
 
 Forward = Callable[[Method, list[Any], Callable[[], Caller]], Awaitable[bytes | None]]
@@ -443,7 +444,7 @@ class Changes:
         )
         call = long_work.attempt(method.name, caller, facts, zone)
         try:
-            facts.depend_on((Key(_USERS, "oid", caller.uid), zone.row, _MEMBERSHIP))
+            facts.depend_on((Key(_USERS, "oid", caller.uid), zone.row, _MEMBERSHIP, _PROTECTION))
             check_zone(services, method, zone)
             result = method.handler(call, *arguments)
             call.warn(*templates.notes(arguments))

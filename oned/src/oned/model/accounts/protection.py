@@ -6,11 +6,16 @@ In a protected zone, passwords have a slow, salted hash, and other credentials a
 
 from __future__ import annotations
 
-from oned.model.tables import attributes
+from enum import StrEnum
+
+from oned.constants import CREDENTIAL_MIGRATIONS
+from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader
 
 ON = attributes.Attribute("ONED_CREDENTIALS_PROTECTED", "yes")
 """The row that turns protection on. Each zone of a federation has its own."""
+
+_MIGRATIONS = rows.loose("data_migrations", "SELECT 1 FROM data_migrations WHERE name LIKE ?")
 
 
 def is_on(reader: Reader) -> bool:
@@ -19,3 +24,19 @@ def is_on(reader: Reader) -> bool:
     Older rows may still await conversion.
     """
     return attributes.read(reader, ON.name) is not None
+
+
+class State(StrEnum):
+    """How far a zone's credentials are protected."""
+
+    PLAIN = "plain"
+    CONVERTING = "converting"
+    PROTECTED = "protected"
+
+
+def state(reader: Reader) -> State:
+    """Return whether protection is off, is still converting stored rows, or is complete."""
+    if not is_on(reader):
+        return State.PLAIN
+    is_converting = reader.rows(*_MIGRATIONS(f"{CREDENTIAL_MIGRATIONS}%"))
+    return State.CONVERTING if is_converting else State.PROTECTED

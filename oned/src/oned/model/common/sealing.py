@@ -10,6 +10,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import TypeVar
 
+from oned.model.accounts import protection
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
@@ -100,6 +101,11 @@ def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
 def key_mark(cipher: AttributeCipher) -> attributes.Attribute:
     """Build the row by which servers recognize the zone's key."""
     return attributes.Attribute(_MARK, cipher.seal(_MARKED))
+
+
+def fingerprint(cipher: AttributeCipher) -> str:
+    """Return a keyed hash by which servers compare their keys without revealing them."""
+    return cipher.sign("fingerprint")[:32]
 
 
 def former_keys(cipher: AttributeCipher) -> attributes.Attribute:
@@ -209,7 +215,8 @@ def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
 
 def _is_unused(call: Call) -> bool:
     """Return True if the key can safely change: the zone has no secrets and no federation."""
-    if call.membership.epoch:  # The key of the zone's certificate is encrypted too.
+    # The key of the zone's certificate is encrypted too, and so are protected credentials.
+    if call.membership.epoch or protection.is_on(call.reader):
         return False
 
     def has_secrets(candidate: PoolObject) -> bool:

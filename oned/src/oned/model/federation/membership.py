@@ -8,6 +8,7 @@ an *expulsion* revokes it. An *epoch* is a period in which one zone is the maste
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Iterable
 from enum import StrEnum
 from functools import lru_cache
 from typing import NamedTuple
@@ -32,7 +33,10 @@ FIRST_LEVEL = 1
 RECOVERY = 2
 """The federation level with recorded expulsions and revocations, and replaceable keys."""
 
-FEDERATION_LEVEL = RECOVERY
+PROTECTION = 3
+"""The federation level at which credentials can be protected, so passwords may be salted."""
+
+FEDERATION_LEVEL = PROTECTION
 """The newest version of the shared rows and the messages that this release knows."""
 
 EXPELLED_MAX = 1024
@@ -260,7 +264,15 @@ class Later(NamedTuple):
 
 def supported(reader: Reader) -> int:
     """Return the newest federation level that all servers of this zone support."""
-    return RECOVERY if levels.of(reader) >= Level.FITNESS else FIRST_LEVEL
+    zone_level = levels.of(reader)
+    if zone_level >= Level.SHARED_FAULTS:
+        return PROTECTION
+    return RECOVERY if zone_level >= Level.FITNESS else FIRST_LEVEL
+
+
+def describe_below(zones: Iterable[MemberZone], level: int) -> str:
+    """Name the ``zones`` that lack a federation level, as in "zone 0, zone 100"; "" if none do."""
+    return ", ".join(f"zone {zone.zone_id}" for zone in zones if zone.level < level)
 
 
 def has_level(reader: Reader, level: int) -> bool:

@@ -85,6 +85,11 @@ class Admission(Struct, frozen=True, kw_only=True):
 
 class _Message(Struct, frozen=True, kw_only=True, tag=True):
     epoch: Epoch
+    is_protected: bool = False
+    """The sender protects its credentials, so the receiver must too.
+
+    It is set in requests, and in the replies that carry shared rows.
+    """
 
 
 class Probe(_Message, frozen=True, kw_only=True):

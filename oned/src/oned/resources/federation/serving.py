@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from oned.model.access.callers import Caller
-from oned.model.accounts import denials
+from oned.model.accounts import denials, protection
 from oned.model.calls.call import Call
 from oned.model.calls.failures import (
     UNAUTHENTICATED,
@@ -65,6 +65,7 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
         sent += _rows(asked.scan, pages)
     return Batch(
         epoch=epoch,
+        is_protected=protection.is_on(reader),
         head=head.sequence,
         records=tuple(records),
         pages=tuple(pages),
@@ -85,6 +86,7 @@ def surveyed(call: Call, asked: Survey) -> Surveyed:
     pages = _pages(reader, asked.scan) if asked.scan else []
     return Surveyed(
         epoch=own.epoch,
+        is_protected=protection.is_on(reader),
         version=log.version(reader),
         expelled=own.expelled,
         former_members=tuple(it.zone_id for it in MEMBERS.find(reader) if not it.certificate),

@@ -18,6 +18,7 @@ from oned.config.kinds import Endpoint
 from oned.errors import TemplateError
 from oned.fitness.clocks import is_future
 from oned.model import activation
+from oned.model.accounts import protection
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
@@ -117,6 +118,11 @@ def _invitation(call: Call, secret: str) -> Invitation:
 
 def _check_applicant(call: Call, applicant: Applicant, epoch: Epoch) -> None:
     """Raise ``Failure`` if the applicant's level, certificate or endpoint is unacceptable."""
+    if applicant.level < membership.PROTECTION and protection.is_on(call.reader):
+        raise action_error(
+            "The federation protects its credentials, which the new zone cannot do yet. Upgrade it"
+            " first, and see 'onezone level' there"
+        )
     if not epoch.level <= applicant.level < 2**31:
         raise action_error(
             f"The federation has level {epoch.level}, and the new zone knows {applicant.level}."

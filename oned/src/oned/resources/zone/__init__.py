@@ -6,6 +6,7 @@ Begin with ``zones``, which has the zone object and adds and removes servers.
 - ``maintenance`` transfers leadership, permits restarts, and holds the zone's *level*, which is the
   version of its stored formats
 - ``addresses``, ``clock`` and ``one_key`` accept new addresses, a new time and a new key
+- ``credentials`` turns on the protection of credentials at rest
 - ``audit`` searches the audit trail, and ``backup_reports`` stores the status of backups
 - ``journals`` selects the obsolete journals of a host
 - ``weak_references`` finds references to deleted objects

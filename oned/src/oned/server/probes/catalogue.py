@@ -14,6 +14,7 @@ from oned.server.probes.address import Address
 from oned.server.probes.api_port import ApiPort
 from oned.server.probes.backups import Backups
 from oned.server.probes.cleartext import Cleartext
+from oned.server.probes.credentials import Credentials
 from oned.server.probes.descriptors import Descriptors
 from oned.server.probes.keys import Keys
 from oned.server.probes.mysql import MySQLCopy
@@ -76,5 +77,7 @@ def build(
         VmRecords(api.changes.services.observed),
         Restore(lambda: node.reader if is_readable() else None),
         Sealing(config.path),
+        # A follower that is still catching up would report an outdated state.
+        Credentials(lambda: node.reader if leads() and is_readable() else None),
         MySQLCopy(node.store.mirror),
     ]

@@ -74,6 +74,7 @@ class Keys(Repeated[Facts]):
         self._archives: Background[dict[str, str]] = Background()
         self._fingerprint = self._notice = ""
         self._others: dict[str, str] = {}
+        services.observed.peer_keys = {}
         self._has_hosts = False
         self._searched_at = -math.inf
 
@@ -113,6 +114,8 @@ class Keys(Repeated[Facts]):
         The finding lists this server's faults or, if there are none, has its current notice.
         """
         self._others = {name: peer.fingerprint for name, peer in peers.items() if peer.fingerprint}
+        lacking = {name: "" for name, peer in peers.items() if "one_key" in peer.failing}
+        self._services.observed.peer_keys = lacking | self._others
         return self.findings([peer.failing for peer in peers.values()], self._notice)
 
     def _look(self) -> tuple[AttributeCipher | None, dict[str, str]]:
@@ -138,7 +141,7 @@ class Keys(Repeated[Facts]):
         from now on.
         """
         reader = self._services.database.reader
-        self._fingerprint = own = cipher.sign("fingerprint")[:32] if cipher else ""
+        self._fingerprint = own = sealing.fingerprint(cipher) if cipher else ""
         is_in_use = not sealing.is_zones_key(reader, None)
         if cipher is None:
             return "lacks the file one_key" if is_in_use or self._others else ""

@@ -1,0 +1,33 @@
+"""Reports a zone whose stored credentials are not protected, or not all of them yet."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+
+from oned.fitness.impairments import Finding
+from oned.fitness.probe import Probe
+from oned.fitness.problems import PLAIN_CREDENTIALS
+from oned.model.accounts import protection
+from oned.model.tables.entry import Reader
+
+
+class Credentials(Probe[None]):
+    """Reads the state of protection. ``reader`` returns None if this server should not report."""
+
+    name = "credentials"
+
+    def __init__(self, reader: Callable[[], Reader | None]) -> None:
+        self._reader = reader
+
+    def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        """Yield a notice unless all of the zone's credentials are protected."""
+        if (reader := self._reader()) is None:
+            return
+        state = protection.state(reader)
+        if state is protection.State.PLAIN:
+            yield PLAIN_CREDENTIALS.found("The stored credentials are not protected")
+        elif state is protection.State.CONVERTING:
+            yield PLAIN_CREDENTIALS.found(
+                "The stored credentials are still being converted",
+                remedy="See 'onezone migrations'. In a federation, the master hashes passwords.",
+            )
