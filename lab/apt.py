@@ -30,6 +30,7 @@ PACKAGE_OF = {
     "mariadb-dump": "mariadb-client",
     "mariadbd": "mariadb-server-core",
     "mmdebstrap": "mmdebstrap",
+    "mvn": "maven",
     "/usr/share/novnc/core/rfb.js": "novnc",
     "npm": "npm",
     "openssl": "openssl",
