@@ -674,11 +674,16 @@ spec:
                     description: The claim with the name of a new user; preferred_username when absent.
                   groupsClaim:
                     maxLength: 256
-                    minLength: 1
-                    pattern: ^[^"\\\x00-\x1f]+$
+                    pattern: ^[^"\\\x00-\x1f]*$
                     type: string
-                    description: The claim with the values that OIDC_GROUP names in groups' templates;
-                      groups when absent.
+                    description: 'The claim with the values that OIDC_GROUP names in groups'' templates;
+                      groups when absent. Empty: users'' groups are managed in the zone.'
+                  requiredClaim:
+                    maxLength: 1024
+                    pattern: ^[A-Za-z0-9_][^="\\\x00-\x1f]*=[^"\\\x00-\x1f]*[^|"\\\x00-\x20\x85\xa0][^"\\\x00-\x1f]*$
+                    type: string
+                    description: Admits only users whose claim has a value, such as hd=example.org. A
+                      vertical bar separates alternative values.
                   defaultGroup:
                     maxLength: 256
                     minLength: 1

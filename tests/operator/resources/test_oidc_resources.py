@@ -25,7 +25,7 @@ def zone_with(**spec) -> OneZone:
 
 def test_the_server_reads_every_field_and_finds_the_secret():
     texts = {"clientId": "a", "scopes": "b c", "userClaim": "d", "groupsClaim": "e.f"}
-    texts |= {"defaultGroup": "g", "label": "Örg #1, [x] $y"}
+    texts |= {"defaultGroup": "g", "label": "Örg #1, [x] $y", "requiredClaim": "h.i=j=k, l|東"}
     zone = zone_with(oidc=OIDC | texts | {"secretRef": {"name": "onezone-oidc"}})
     pod, config = build_pod_template(zone)["spec"], parse_config(build_oned_conf(zone))
     expected = OidcSettings(OIDC["issuer"], "a", None, None, *[*texts.values()][1:])
@@ -35,6 +35,11 @@ def test_the_server_reads_every_field_and_finds_the_secret():
     (secret,) = [it["secret"] for it in pod["volumes"] if it["name"] == mounts[str(path.parent)]]
     assert secret["secretName"] == "onezone-oidc"
     assert secret["items"] == [{"key": "clientSecret", "path": path.name}]
+
+
+def test_an_empty_groups_claim_reaches_the_server():
+    zone = zone_with(oidc=OIDC | {"groupsClaim": ""})
+    assert parse_config(build_oned_conf(zone)).oidc.groups_claim == ""
 
 
 def test_a_public_client_has_no_secret_and_other_zones_keep_their_pods():
@@ -51,6 +56,7 @@ def test_a_public_client_has_no_secret_and_other_zones_keep_their_pods():
         {"label": "a\\"},
         {"label": "a\n"},
         {"issuer": "http://localhost"},
+        *({"requiredClaim": text} for text in ("hd", "hd=", "=a", "hd= | ", 'hd=a"', "hd=a\\")),
     ],
 )
 def test_no_field_can_add_a_setting_or_leave_out_tls(change):

@@ -45,6 +45,7 @@ class OidcSettings:
         ca_file: replaces the system's CAs.
         default_group: the name of the group of users without a mapped one, who are else refused.
         label: names the provider on the login page.
+        required_claim: ``NAME=VALUE``, with ``|`` between alternative values; or empty.
     """
 
     issuer: str = lenient("ISSUER", _Issuer(), "")
@@ -58,3 +59,10 @@ class OidcSettings:
     groups_claim: str = lenient("GROUPS_CLAIM", kinds.Text(), "groups")
     default_group: str = lenient("DEFAULT_GROUP", kinds.Text(), "")
     label: str = lenient("LABEL", kinds.Text(required=True), "single sign-on")
+    required_claim: str = lenient("REQUIRED_CLAIM", kinds.Text(), "")
+
+    @property
+    def requirement(self) -> tuple[str, frozenset[str]]:
+        """The name of the required claim and its accepted values. Missing parts are empty."""
+        name, _, values = self.required_claim.partition("=")
+        return name.strip(), frozenset(map(str.strip, values.split("|"))) - {""}

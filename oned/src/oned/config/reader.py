@@ -312,7 +312,7 @@ class _Reader:
 
 
 def _check(config: Config, reader: _Reader) -> None:
-    """Raise ``ConfigError`` if the Raft timeouts, federation settings or ports conflict."""
+    """Raise ``ConfigError`` if settings conflict, or if OIDC/REQUIRED_CLAIM is incomplete."""
     raft = config.raft
     if raft.broadcast_timeout_ms >= raft.election_timeout_ms:
         raise reader.findings.error(
@@ -328,6 +328,13 @@ def _check(config: Config, reader: _Reader) -> None:
             "FEDERATION/ZONE_ID",
             str(federation.zone_id),
             "0 when FEDERATION/MODE is STANDALONE",
+        )
+    if config.oidc.required_claim and not all(config.oidc.requirement):
+        raise reader.findings.error(
+            reader.line("OIDC", "REQUIRED_CLAIM"),
+            "OIDC/REQUIRED_CLAIM",
+            config.oidc.required_claim,
+            "NAME=VALUE, such as hd=example.org",
         )
     _check_ports(config, reader)
 

@@ -20,8 +20,8 @@ from aiohttp import web
 from msgspec import Meta, Struct
 
 from oned.api.channels.http_access import Refusal
-from oned.api.logins.oidc import claims
-from oned.api.logins.oidc.claims import Rejected
+from oned.api.logins.oidc import claims, refusals
+from oned.api.logins.oidc.claims import Claims, Rejected
 from oned.api.logins.oidc.provider import Challenge, Provider, Unavailable, error_code
 from oned.api.logins.tickets import Holder
 from oned.api.oidc_logins import ATTEMPT_SECONDS, ProviderLogins
@@ -30,7 +30,8 @@ from oned.config.oidc import OidcSettings
 from oned.console import guards
 from oned.console.logins import Logins
 from oned.console.viewer import catch_up
-from oned.model.calls.failures import Failure
+from oned.model.audit.rates import Rates, Source
+from oned.model.calls.failures import Code, Failure
 from oned.resources.accounts import provider_users, receipts
 from oned.resources.accounts.provider_users import Person
 
@@ -47,6 +48,8 @@ ANSWERED_MAX = 4096
 LOG_SECONDS = 5.0
 """The minimum interval between log lines of one kind, since anybody can cause failures."""
 
+_REFUSED = "a single sign-on was refused"
+_LACKS_CLAIM = "Your account at the provider may not use this cloud. Ask its administrator"
 _BROWSER = re.compile("[0-9a-f]{32}")
 _STATE = re.compile(rf"({receipts.KEY})\.[0-9a-f]{{64}}")
 _Text = Annotated[str, Meta(max_length=8192)]
@@ -76,6 +79,7 @@ class SignOn:
         self._waiting: Counter[str] = Counter()
         self._answered: OrderedDict[str, None] = OrderedDict()
         self._logged_at: dict[str, float] = {}
+        self._refusal_rates = Rates()
 
     def stop(self) -> None:
         """Cancel the provider's discovery, and close its HTTP client."""
@@ -113,6 +117,7 @@ class SignOn:
         services = self._services
         settings = self._settings
         name = ""
+        user_claims: Claims = {}
         address = services.clients.address(request)
         try:
             with self._waiting_login(address):
@@ -123,18 +128,41 @@ class SignOn:
                 reader = services.database.reader
                 identity = provider_users.identity(settings.issuer, user_claims["sub"])
                 name = account.name if (account := provider_users.find(reader, identity)) else ""
+                if not claims.has_required(user_claims, settings):
+                    raise provider_users.refusal(_LACKS_CLAIM)
                 claimed = claims.groups(user_claims, settings)
                 gids = provider_users.map_groups(reader, claimed, settings.default_group)
                 person = Person(identity, claims.user_name(user_claims, settings)[:256], gids)
                 user = await self._zone.record(person, attempt)
         except Failure as failure:
-            self._log_failure("a single sign-on was refused", failure.text, user=name)
+            if user_claims:
+                raise self._report_refusal(failure, user_claims, name, address) from None
+            self._log_failure(_REFUSED, failure.text, user=name)
             services.audit.login(name, address, via="console", way=WAY, error=failure.code.name)
             raise
         except Refusal:
             services.audit.login(name, address, via="console", way=WAY, error="UNAVAILABLE")
             raise
         return self._logins.admit(request, Holder(user, None), WAY)
+
+    def _report_refusal(
+        self, failure: Failure, verified: Claims, name: str, address: str
+    ) -> Failure:
+        """Log and audit the refusal of a verified person, and return the failure to show them.
+
+        ``name`` is that of their account, or "". Each subject has its own limit of log lines.
+        """
+        services = self._services
+        facts = refusals.describe(services.database.reader, self._settings, verified)
+        self._refusal_rates.advance(services.sources.now())
+        if self._refusal_rates.admit(Source(_REFUSED, address=verified["sub"])):
+            _log.warning(_REFUSED, error=failure.text, user=name, **facts)
+        facts["reason"] = failure.text
+        error = failure.code.name
+        services.audit.login(name, address, via="console", way=WAY, error=error, facts=facts)
+        if name or failure.code is not Code.AUTHENTICATION:
+            return failure
+        return provider_users.refusal(f"{failure.text}. {refusals.for_page(facts)}")
 
     def _challenge(self, request: web.BaseRequest, browser: str, attempt: str) -> Challenge:
         """Derive an attempt's redirect URI, state, nonce and PKCE verifier.

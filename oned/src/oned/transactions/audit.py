@@ -12,11 +12,13 @@ Nothing is recorded while auditing is disabled, and notes are subject to rate li
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
+
+import msgspec
 
 from oned.clock_and_rng import Sources
 from oned.errors import StorageError
@@ -106,7 +108,14 @@ class Audit:
         return is_standby and method.name != "one.zone.promote"
 
     def login(
-        self, name: str, address: str, *, via: str, way: str = "password", error: str = ""
+        self,
+        name: str,
+        address: str,
+        *,
+        via: str,
+        way: str = "password",
+        error: str = "",
+        facts: Mapping[str, object] | None = None,
     ) -> None:
         """Record the outcome of a login as a note, subject to a rate limit.
 
@@ -116,8 +125,11 @@ class Audit:
             via: where the user logs in, such as "console".
             way: what was checked, such as "totp" or "oidc".
             error: empty after a success; otherwise a constant in capitals, such as "WRONG_CODE".
+            facts: further parameters about a verified person, whose size the caller must limit.
+                Such failures have their own rate limit, so that wrong passwords cannot hide them.
         """
-        source = Source("failed logins", address=address) if error else Source("logins", name=name)
+        failures = "refused sign-ons" if facts else "failed logins"
+        source = Source(failures, address=address) if error else Source("logins", name=name)
         if error and not self._admits(source):
             return
         caller = replace(_STRANGER, address=address, via=via)
@@ -128,7 +140,7 @@ class Audit:
                 if not error and (user := users.User.load(reader, uid)):
                     caller = replace(caller, gid=user.gid)
         if error or self._admits(source._replace(uid=caller.uid, gid=caller.gid)):
-            self._keep(caller, _LOGIN, (way, caller.uid), error)
+            self._keep(caller, _LOGIN, (way, caller.uid), error, facts)
 
     def refusal(
         self, caller: Caller, method: Method, arguments: Sequence[Any], failure: Failure
@@ -178,11 +190,25 @@ class Audit:
         self.count_omitted()
         return self._rates.admit(source)
 
-    def _keep(self, caller: Caller, method: Method, arguments: Sequence[Any], error: str) -> None:
-        """Build a note, write it to the log file, and queue it for storage if there is room."""
+    def _keep(
+        self,
+        caller: Caller,
+        method: Method,
+        arguments: Sequence[Any],
+        error: str,
+        facts: Mapping[str, object] | None = None,
+    ) -> None:
+        """Build a note, write it to the log file, and queue it for storage if there is room.
+
+        ``facts`` are added to its parameters unchanged.
+        """
         now = int(self._sources.wall())
         owner = partial(self._owner, lambda *_: None)
         record = describing.describe(caller, method, arguments, now=now, owner=owner, error=error)
+        if facts:
+            details = records.DECODER.decode(record.details)
+            details.parameters.update(facts)
+            record = record._replace(details=msgspec.json.encode(details).decode())
         log([record])
         if len(self.waiting) < WAITING_MAX:
             self.waiting.append(record)

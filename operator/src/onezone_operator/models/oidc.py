@@ -10,6 +10,12 @@ from onezone_operator.models.base import ATOMIC, Model, SecretReference
 
 _ISSUER = r"^https://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[1-9][0-9]{0,4})?(/[A-Za-z0-9._~%/-]*)?$"
 _Text = Annotated[str, Field(min_length=1, max_length=256, pattern=r'^[^"\\\x00-\x1f]+$')]
+_TextOrEmpty = Annotated[str, Field(max_length=256, pattern=r'^[^"\\\x00-\x1f]*$')]
+_REQUIREMENT = (
+    r'^[A-Za-z0-9_][^="\\\x00-\x1f]*=[^"\\\x00-\x1f]*[^|"\\\x00-\x20\x85\xa0][^"\\\x00-\x1f]*$'
+)
+"""A name, and values that are not blank: a server would refuse to start with those."""
+
 _Port = Annotated[int, Field(ge=1, le=65535)]
 
 
@@ -35,8 +41,13 @@ class Oidc(Model):
     user_claim: _Text | None = None
     """The claim with the name of a new user; preferred_username when absent."""
 
-    groups_claim: _Text | None = None
-    """The claim with the values that OIDC_GROUP names in groups' templates; groups when absent."""
+    groups_claim: _TextOrEmpty | None = None
+    """The claim with the values that OIDC_GROUP names in groups' templates; groups when absent.
+    Empty: users' groups are managed in the zone."""
+
+    required_claim: Annotated[str, Field(max_length=1024, pattern=_REQUIREMENT)] | None = None
+    """Admits only users whose claim has a value, such as hd=example.org. A vertical bar separates
+    alternative values."""
 
     default_group: _Text | None = None
     """The group for users without such a value; never oneadmin. Absent: they are refused."""

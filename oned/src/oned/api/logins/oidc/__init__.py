@@ -2,5 +2,5 @@
 
 Start reading at ``provider``, which sends the requests to the identity provider. ``claims``
 verifies the ID token, and reads its *claims*: the provider's statements about the user, such as
-name and groups.
+name and groups. ``refusals`` describes a refused sign-on for the administrator.
 """

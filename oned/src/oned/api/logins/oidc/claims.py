@@ -80,6 +80,11 @@ def _signed_claims(token: str, keys: list[Claims]) -> Claims:
     have some of unsupported types.
     """
     registry = jws.JWSRegistry(algorithms=ALGORITHMS, strict_check_header=False)
+    # The size of the provider's answer is already limited. The library's own limits are too low
+    # for a certificate chain in the header, for many groups, and for the largest RSA keys.
+    registry.max_header_length = len(token)
+    registry.max_payload_length = len(token)
+    registry.max_signature_length = len(token)
     for key in keys[:KEYS_MAX]:
         with suppress(*_MALFORMED):
             return jwt.decode(token, jwk.import_key(key), registry=registry).claims
@@ -97,30 +102,70 @@ def value_of(claims: Claims, name: str) -> Any:
 
 
 def is_complete(claims: Claims, settings: OidcSettings) -> bool:
-    """Return True if the claims configured for the user's name and groups are present."""
-    wanted = filter(None, (settings.user_claim, settings.groups_claim))
+    """Return True if the configured claims are present: name, groups and the required one."""
+    wanted = filter(None, (settings.user_claim, settings.groups_claim, settings.requirement[0]))
     return all(value_of(claims, name) is not None for name in wanted)
 
 
 def user_name(claims: Claims, settings: OidcSettings) -> str:
     """Return the name for a new account; "" if it is missing or an email marked as unverified."""
     name = value_of(claims, settings.user_claim)
-    is_unverified = settings.user_claim == "email" and claims.get("email_verified") in (
-        False,
-        "false",
-    )
-    return name if isinstance(name, str) and not is_unverified else ""
+    return name if isinstance(name, str) and not _is_unverified(claims, settings.user_claim) else ""
 
 
 def groups(claims: Claims, settings: OidcSettings) -> frozenset[str]:
     """Return the group names in the configured claim, or an empty set if there are none.
 
     Raises:
-        Rejected: the provider says that it omitted the groups, as it does if there are too many.
+        Rejected: the groups are unknown. The provider says that it omitted them, or the claim has
+            values but no name and there is no default group.
     """
-    claimed = value_of(claims, settings.groups_claim)
+    if not settings.groups_claim:
+        return frozenset()
+    values = _values(claims, settings.groups_claim)
+    names = frozenset(value for value in values if isinstance(value, str))
+    if any(values) and not (names or settings.default_group):
+        raise Rejected("the claim that OIDC/GROUPS_CLAIM names is not a list of names")
+    return names
+
+
+def has_required(claims: Claims, settings: OidcSettings) -> bool:
+    """Return True if no claim is required, or the required one has an accepted value.
+
+    Raises ``Rejected`` if the provider says that it omitted the claim.
+    """
+    name, accepted = settings.requirement
+    return not settings.required_claim or not accepted.isdisjoint(texts_of(claims, name))
+
+
+def texts_of(claims: Claims, name: str) -> list[str]:
+    """Return a claim's strings, integers and booleans as text; [] for an unverified email.
+
+    Raises ``Rejected`` if the provider says that it omitted the claim.
+    """
+    return [
+        value if isinstance(value, str) else str(value).lower()
+        for value in _values(claims, name)
+        if isinstance(value, str | int) and not _is_unverified(claims, name)
+    ]
+
+
+def _values(claims: Claims, name: str) -> list[Any]:
+    """Return the items of a claim, its single value in a list, or [] if it is absent.
+
+    Raises:
+        Rejected: the provider says that it omitted the claim, as Entra ID does with many groups.
+    """
+    value = value_of(claims, name)
+    if value is not None:
+        return value if isinstance(value, list) else [value]
     elsewhere = claims.get("_claim_names")
-    if claimed is None and isinstance(elsewhere, dict) and settings.groups_claim in elsewhere:
+    has_groups = name == "groups" and claims.get("hasgroups") in (True, "true")
+    if has_groups or (isinstance(elsewhere, dict) and name in elsewhere):
         raise Rejected("the user has more groups than the provider puts into a token")
-    listed = claimed if isinstance(claimed, list) else [claimed]
-    return frozenset(group for group in listed if isinstance(group, str))
+    return []
+
+
+def _is_unverified(claims: Claims, name: str) -> bool:
+    """Return True if ``name`` is the email claim, and the provider marks it as unverified."""
+    return name == "email" and claims.get("email_verified") in (False, "false")

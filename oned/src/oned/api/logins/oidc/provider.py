@@ -1,6 +1,6 @@
 """Sends the requests of the authorization code flow to an OpenID Connect provider.
 
-None is made before somebody logs in, and each has a timeout.
+Each request has a timeout, and each answer a size limit.
 """
 
 from __future__ import annotations
@@ -123,7 +123,7 @@ class Provider:
     async def redeem(self, code: str, challenge: Challenge) -> Claims:
         """Exchange an authorization code for the user's verified claims.
 
-        If the ID token lacks the name or the groups, they are requested from the userinfo endpoint,
+        If the ID token lacks a configured claim, that is requested from the userinfo endpoint,
         if the provider has one.
 
         Raises:
@@ -135,8 +135,6 @@ class Provider:
         settings = self._settings
         description = setup.description
         context = setup.context
-        # Fetched for each login, so that adding or withdrawing a key takes effect immediately.
-        keys = await self._ask("keys", description.jwks_uri, _Keys, context)
         form = {
             "grant_type": "authorization_code",
             "code": code,
@@ -147,6 +145,9 @@ class Provider:
         tokens = await self._ask(
             "token", description.token_endpoint, _Tokens, context, headers, form=form | fields
         )
+        # Fetched for each login, so that withdrawing a key takes effect immediately; and after the
+        # token, because a provider may create a key only when it first signs with it.
+        keys = await self._ask("keys", description.jwks_uri, _Keys, context)
         now = int(self._sources.wall())
         times = self._sources.offsets().candidates(now)
         token_claims = await asyncio.to_thread(
