@@ -195,6 +195,37 @@ async def test_tls_verifies_the_ca_and_host_name(call, configure, directory, met
     assert groups(await call(ALICE)) == {DEV, OPS}
 
 
+@pytest.mark.parametrize("options", [{"mapping_default": None}, {"group": dn("dev")}])
+async def test_only_a_verified_login_without_groups_ends_access(
+    call, configure, entries, skipped_seconds, options
+):
+    token = f"alice:{await call(ALICE, 'user.login', ('alice', '', 9000, -1))}"
+    for name in ("dev", "ops"):
+        entries.delete(dn(name))
+    skipped_seconds.append(901)
+    for fault in (
+        {"order": ["main", "down"], "group": dn("dev")},
+        {"rfc2307bis": False, "group_base": dn("missing")},
+    ):
+        configure(**options | fault)
+        assert UNAVAILABLE in await call(ALICE)
+    configure(**options)
+    assert REFUSED in await call("alice:wrong")
+    assert groups(await call(token)) == {DEV, OPS}
+    assert REFUSED in await call(ALICE)
+    assert REFUSED in await call(token)
+    entries.add(dn("dev"), "groupOfNames", {"member": dn("alice")})
+    assert groups(await call(ALICE)) == {DEV}
+    assert REFUSED in await call(token)
+
+
+async def test_a_token_cannot_prolong_itself(call, skipped_seconds):
+    token = await call(ALICE, "user.login", ("alice", "", 600, -1))
+    assert await call(f"alice:{token}", "user.login", ("alice", token, 9000, -1)) == token
+    skipped_seconds.append(601)
+    assert REFUSED in await call(f"alice:{token}")
+
+
 async def test_a_hanging_directory_delays_only_new_logins(call, one, directory, configure):
     configure(timeout=60)
     token = await call(ALICE, "user.login", ("alice", "", 600, -1))

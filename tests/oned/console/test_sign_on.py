@@ -158,7 +158,7 @@ async def test_wrong_claims_are_refused(log_in, user):
         *[("iat", now + 600), ("nbf", now + 600), ("azp", "other")],
     ]:
         assert f"401 Single sign-on failed: the ID token's {name}" in await log_in(**{name: value})
-    for name in ("a:b", "a b", "x" * 129, "admin\u200b", ["carol"]):
+    for name in ("a\nb", "x" * 129, "admin\u200b", ["carol"]):
         assert (await log_in(preferred_username=name)).startswith("401 The provider gives you")
     assert "more groups" in await log_in(groups=None, _claim_names={"groups": "src1"})
     assert user() is None
@@ -250,6 +250,57 @@ async def test_a_token_lasts_a_day_and_gets_no_other(carol, log_in, user, one):
     await api("user.login", "carol", token, 0)
     await one("user.login", "carol", "", -1, DEV)
     assert [0 < it.expires <= time.time() + 86400 for it in user().tokens] == [True]
+
+
+@pytest.mark.parametrize("groups", [["sales"], [], None])
+async def test_losing_the_last_group_ends_access_until_it_returns(carol, log_in, user, one, groups):
+    await one("group.update", 0, "OIDC_GROUP=admins", 1)
+    await log_in(groups=["admins", "dev"])
+    await one("user.login", "carol", "", 600, DEV)
+    ticket = carol.ticket
+    assert "None of your groups" in await log_in(groups=groups)
+    carol.ticket = ticket
+    assert (user().enabled, user().groups, await carol.is_in()) == (False, {1}, False)
+    assert (await log_in(), user().groups, user().tokens) == ("carol", {DEV}, [])
+    carol.ticket = ticket
+    assert not await carol.is_in()
+    await log_in(groups=groups)
+    await one("user.enable", user().oid, False)
+    assert "disabled" in await log_in()
+
+
+async def test_groups_that_the_provider_withholds_revoke_nothing(log_in, user):
+    await log_in()
+    before = user().body()
+    assert "more groups" in await log_in(groups=None, _claim_names={"groups": "src1"})
+    assert user().body() == before
+
+
+async def test_a_suspension_is_retried_until_there_is_a_leader(log_in, user, database, monkeypatch):
+    monkeypatch.setattr("oned.api.suspensions._WAIT_SECONDS", 0.05)
+    monkeypatch.setattr("oned.api.suspensions._RETRY_SECONDS", 0.01)
+    monkeypatch.setattr("oned.api.leader._WAIT_SECONDS", 0)
+    await log_in()
+    leading = database.state
+    database.state = leading._replace(role=Role.FOLLOWER, leader_id=NO_SERVER)
+    assert "None of your groups" in await log_in(groups=[])
+    assert user().enabled
+    database.state = leading
+    async with asyncio.timeout(10):
+        while not user().is_suspended:
+            await asyncio.sleep(0.01)
+
+
+@pytest.mark.parametrize("settings", [{"groups_claim": "", "default_group": "dev"}])
+async def test_a_provider_without_groups_leaves_local_groups_alone(log_in, user, one):
+    await log_in()
+    await one("user.chgrp", user().oid, OPS)
+    await one("user.addgroup", user().oid, 0)
+    assert (await log_in(), user().groups) == ("carol", {0, OPS})
+
+
+async def test_forbidden_characters_in_a_new_name_are_encoded(log_in):
+    assert await log_in(preferred_username="AD\\Zoë O'Neil#1") == "AD%5CZoë%20O%27Neil%231"
 
 
 async def test_outcomes_and_new_accounts_are_audited(log_in, provider, one, monkeypatch):

@@ -14,7 +14,7 @@ retry is safe. *Long* requests and answers are handled in pieces, within a memor
 - ``dispatcher`` takes a call through ``steps``.
 - ``xmlrpc`` is the codec; ``long_answers`` and ``listings`` stream large responses.
 - ``logins`` checks sessions; ``ldap_logins`` and ``oidc_logins`` keep the accounts of external
-  users up to date.
+  users up to date, and ``suspensions`` ends their access.
 - ``freshness`` waits until this server has every acknowledged write.
 - ``leader`` finds the leader; ``forwarding`` sends it a request, which ``attempts`` watches.
 - ``peer_calls`` has typed calls between the zone's servers; ``compat`` reaches older releases.

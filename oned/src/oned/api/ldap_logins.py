@@ -23,9 +23,10 @@ from oned.api.leader import Leader
 from oned.api.logins.authenticator import NeedsToken, TooManyGuesses
 from oned.api.peer_calls import SECONDS_MAX, Procedure
 from oned.api.services import Services
+from oned.api.suspensions import Suspensions
 from oned.errors import ProposalError, describe
 from oned.model.access.callers import SERVER
-from oned.model.accounts import users
+from oned.model.accounts import denials, users
 from oned.model.calls import failures
 from oned.model.calls.failures import Failure, transient
 from oned.model.tables.levels import Level
@@ -54,7 +55,14 @@ _log = structlog.get_logger()
 class DirectoryLogins:
     """Verifies the sessions of LDAP users. One for each server."""
 
-    def __init__(self, services: Services, changes: Changes, leader: Leader) -> None:
+    def __init__(
+        self,
+        services: Services,
+        changes: Changes,
+        leader: Leader,
+        suspensions: Suspensions | None = None,
+    ) -> None:
+        self._suspensions = suspensions or Suspensions(services, changes, leader)
         self._services = services
         self._changes = changes
         self._leader = leader
@@ -65,7 +73,8 @@ class DirectoryLogins:
     async def prepare(self, session: str, address: str, *, for_follower: bool = False) -> None:
         """Verify a session with the directory, and cache the result in the authenticator.
 
-        Creates or updates the user's account if it differs from the directory's entry. A wrong
+        Creates or updates the user's account if it differs from the directory's entry, and
+        suspends it if the password is right but the user has no group that admits them. A wrong
         password raises nothing here: the authentication that follows rejects it. Does nothing if
         the session needs no lookup, as for a local user or a cached login, or if this server was
         removed from its zone.
@@ -88,16 +97,30 @@ class DirectoryLogins:
         services.call("login", SERVER, Current(services)).require(Level.OPERATIONS, "LDAP")
         entry = await self._look_up(session, address)
         account = entry and directory_users.map_groups(services.database.reader, name, entry)
+        if entry and not account and (user := self._user(name)) and user.enabled:
+            await services.freshness.confirm()  # The mapping of groups may be new.
+            if not (account := directory_users.map_groups(services.database.reader, name, entry)):
+                await self._suspensions.request(user)
         if account and not directory_users.is_current(services.database.reader, account):
             try:
                 await self._synchronize(session, address, account, may_forward=not for_follower)
             except Failure:  # Without the master, a slave lets users in with the rights they had.
-                may_write = services.membership.writes_shared
-                reader = services.database.reader
-                if may_write or not directory_users.has_only_gained(reader, account):
+                user = self._user(name)
+                if services.membership.writes_shared or user is None or user.is_suspended:
                     raise
-        user = users.by_name(services.database.reader, name) if account else None
+                if not directory_users.has_only_gained(services.database.reader, account):
+                    if services.database.leads():  # Otherwise the master may be available.
+                        await self._suspensions.request(user)
+                    raise
+        if user := self._user(name) if account else None:
+            self._suspensions.cancel(user)
         authenticator.note_verdict(session, user)
+
+    def _user(self, name: str) -> users.User | None:
+        """Return the LDAP user with this name, with this zone's revocations applied, or None."""
+        reader = self._services.database.reader
+        user = users.by_name(reader, name)
+        return denials.add_to(reader, user) if user and user.driver == users.LDAP_DRIVER else None
 
     async def _update_for_follower(self, session: str, address: str) -> None:
         """Verify a session with the directory again, and create or update its account.
@@ -186,7 +209,7 @@ def _verify(path: Path, session: str) -> Entry | Failure | None:
     try:
         from oned.api.logins.ldap import client  # noqa: PLC0415 - most zones never need it
 
-        return client.verify(path, unquote(name), password)
+        return client.verify(path, unquote(name), password, with_outsiders=True)
     except Exception as error:  # noqa: BLE001 - the root of a thread
         return _unavailable(describe(error))
 

@@ -16,6 +16,7 @@ from oned.api.leader import Leader
 from oned.api.logins.tickets import NO_KEY
 from oned.api.peer_calls import Cause, PeerFailure, Procedure
 from oned.api.services import Services
+from oned.api.suspensions import Suspensions
 from oned.errors import NotLeader, ProposalError
 from oned.model.access.callers import SERVER
 from oned.model.accounts.users import User
@@ -66,7 +67,14 @@ class ProviderLogins:
     that have one.
     """
 
-    def __init__(self, services: Services, changes: Changes, leader: Leader) -> None:
+    def __init__(
+        self,
+        services: Services,
+        changes: Changes,
+        leader: Leader,
+        suspensions: Suspensions | None = None,
+    ) -> None:
+        self._suspensions = suspensions or Suspensions(services, changes, leader)
         self._services = services
         self._changes = changes
         self._leader = leader
@@ -81,6 +89,11 @@ class ProviderLogins:
     def is_open(self, attempt: str) -> bool:
         """Return True if the attempt began within ``ATTEMPT_SECONDS`` of now."""
         return abs(self._services.now() - int(attempt[:10])) <= ATTEMPT_SECONDS
+
+    async def suspend(self, identity: str) -> None:
+        """Suspend the account, if any, of a verified person whom the provider no longer admits."""
+        reader = self._services.database.reader
+        await self._suspensions.request(provider_users.find(reader, identity))
 
     async def record(self, person: Person, attempt: str) -> User:
         """Create or update a verified person's account, mark the attempt used, and return the user.
@@ -101,6 +114,7 @@ class ProviderLogins:
                     await asyncio.sleep(_RETRY_SECONDS)
         except TimeoutError:
             raise transient(failures.NO_LEADER) from None
+        self._suspensions.cancel(user)
         return user
 
     async def _try(self, sign_on: VerifiedSignOn) -> User | None:
@@ -150,7 +164,8 @@ class ProviderLogins:
         """Create the account or update its groups, mark the attempt used, and return the user.
 
         A retry of a recorded sign-on changes nothing. A zone that cannot write accounts admits an
-        existing user who has lost no group, and a read-only zone does not mark the attempt.
+        existing user who has lost no group, and a slave suspends one who has. A read-only zone does
+        not mark the attempt.
 
         Raises:
             Failure: the person may not log in, or the account is not up to date.
@@ -164,7 +179,7 @@ class ProviderLogins:
         if user and changes.read(provider_users.is_spent, user.oid, *spent):
             return user  # An old answer must not bring back old groups.
         is_read_only = services.zone.value.is_read_only
-        if user is None or user.groups != person.gids:
+        if user is None or user.is_suspended or user.groups != person.groups_for(user):
             arguments = [msgspec.json.encode(person).decode()]
             try:
                 await changes.carry_out(
@@ -173,10 +188,14 @@ class ProviderLogins:
             except (Failure, ProposalError):
                 # A standby, or a slave without its master, lets users in with the rights they had.
                 may_write = services.membership.writes_shared and not is_read_only
-                if may_write or user is None or not user.groups <= person.gids:
+                if may_write or user is None or user.is_suspended:
+                    raise
+                if not user.groups <= person.groups_for(user):
+                    if not is_read_only:
+                        await self._suspensions.request(user)
                     raise
         user = provider_users.check(services.database.reader, person)
-        if user is None or not user.groups <= person.gids:
+        if user is None or user.is_suspended or not user.groups <= person.groups_for(user):
             raise transient(_UPDATING)
         if not is_read_only:
             await changes.decide(provider_users.spend_sign_on, user.oid, *spent)

@@ -128,12 +128,7 @@ class SignOn:
                 reader = services.database.reader
                 identity = provider_users.identity(settings.issuer, user_claims["sub"])
                 name = account.name if (account := provider_users.find(reader, identity)) else ""
-                if not claims.has_required(user_claims, settings):
-                    raise provider_users.refusal(_LACKS_CLAIM)
-                claimed = claims.groups(user_claims, settings)
-                gids = provider_users.map_groups(reader, claimed, settings.default_group)
-                person = Person(identity, claims.user_name(user_claims, settings)[:256], gids)
-                user = await self._zone.record(person, attempt)
+                user = await self._zone.record(await self._person(identity, user_claims), attempt)
         except Failure as failure:
             if user_claims:
                 raise self._report_refusal(failure, user_claims, name, address) from None
@@ -163,6 +158,26 @@ class SignOn:
         if name or failure.code is not Code.AUTHENTICATION:
             return failure
         return provider_users.refusal(f"{failure.text}. {refusals.for_page(facts)}")
+
+    async def _person(self, identity: str, user_claims: claims.Claims) -> Person:
+        """Return the person whom verified claims describe.
+
+        Raises:
+            NotEntitled: the claims do not admit the person, whose account is then suspended.
+            Rejected: the claims are incomplete or malformed. This revokes nothing.
+        """
+        settings = self._settings
+        reader = self._services.database.reader
+        refusal = provider_users.NotEntitled(_LACKS_CLAIM)
+        if claims.has_required(user_claims, settings):
+            name = claims.user_name(user_claims, settings)
+            claimed = claims.groups(user_claims, settings)
+            try:
+                return provider_users.person_of(reader, settings, identity, name, claimed)
+            except provider_users.NotEntitled as error:
+                refusal = error
+        await self._zone.suspend(identity)
+        raise refusal
 
     def _challenge(self, request: web.BaseRequest, browser: str, attempt: str) -> Challenge:
         """Derive an attempt's redirect URI, state, nonce and PKCE verifier.

@@ -75,6 +75,7 @@ _METHODS = {
     "user.enrollfactor": "Set up a second factor",
     "user.handover": "Transfer ownership",
     "user.move": "Change group",
+    "user.suspend": "Suspend",
     "user.login": "Change login tokens",
     "user.logout": "Log out",
     "user.passwd": "Change password",

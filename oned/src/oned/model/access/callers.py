@@ -26,8 +26,8 @@ class Caller:
         address: the client's, for the audit trail.
         via: the interface that the call came through, such as "api" or "console".
         service: the account that acts for the user, such as serveradmin.
-        gets_tokens: False for a provider's user with a login token, who could otherwise keep
-            access forever without the provider.
+        gets_tokens: False for a provider's user with a login token or a service's session, who
+            could otherwise keep access forever without the provider.
     """
 
     uid: int

@@ -21,6 +21,9 @@ ACCOUNT = "account"
 ALL_TOKENS = "tokens"
 """The subjects of a denial, apart from one token."""
 
+PROVIDER = -1
+"""The author of a suspension, which lasts until the user's identity provider admits them again."""
+
 ID = r"[at][0-9a-f]{16}"
 """A letter for the account or for tokens, and random digits."""
 
@@ -34,7 +37,7 @@ class Denial(NamedTuple):
     Attributes:
         subject: ``ACCOUNT``, ``ALL_TOKENS``, or the result of ``of_token``.
         name: the user's, since a restored master may have given its ID to another account.
-        author: the user who asked for it.
+        author: the user who asked for it, or ``PROVIDER``.
     """
 
     uid: int
@@ -50,26 +53,29 @@ class Denial(NamedTuple):
     def revoke(self, user: User) -> None:
         """Remove the denied tokens from ``user``, and disable it if the account is denied.
 
-        Unlike ``apply``, this does not record the denial's ID in the user.
+        A suspension then becomes a lockout. Unlike ``apply``, this does not record the denial's ID.
         """
         for token in [it.token for it in user.tokens]:
             if self.subject in (ACCOUNT, ALL_TOKENS, of_token(token)):
                 user.remove_token(token)
         if self.subject == ACCOUNT:
             user.enabled = False
+            user.stamp = user.stamp.removeprefix(users.SUSPENDED)
 
     def apply(self, user: User) -> None:
         """Remove the denied tokens from ``user``, and add the denial's ID to ``user.denied``.
 
         If the account is denied, also disable the user and replace ``user.stamp``, which
         invalidates its logins. The oldest IDs in ``user.denied`` may be dropped. Nothing happens if
-        the denial concerns another user, or was already applied.
+        the denial concerns another user, or was already applied. A suspension never replaces an
+        administrator's lockout.
         """
         if not self.is_due(user):
             return
+        suspends = self.author == PROVIDER and not user.is_locked_out
         self.revoke(user)
         if self.subject == ACCOUNT:
-            user.stamp = self.id
+            user.stamp = users.SUSPENDED + self.id if suspends else self.id
         alike = [denial_id for denial_id in user.denied if denial_id[0] == self.id[0]]
         user.denied = (
             *(denial_id for denial_id in user.denied if denial_id not in alike[: 1 - NOTED_MAX]),

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 
 from oned.model.access.acl import ObjectType
+from oned.model.access.callers import ONEADMIN
 from oned.model.pools import xml
 from oned.model.pools.elements import ID, NAME, TEMPLATE, Element, flag, ids, number, quoted, text
 from oned.model.pools.objects import Kind, PoolObject
@@ -20,6 +21,9 @@ WORKING_DRIVERS = frozenset({CORE_DRIVER, LDAP_DRIVER, OIDC_DRIVER, "server_ciph
 """Users with any other driver can log in only with a token."""
 TOKENS_MAX = 10
 """Login tokens a user may have at a time."""
+
+SUSPENDED = "s"
+"""Begins the stamp of a suspended user. Other stamps are hexadecimal."""
 
 NO_EGID = -1
 """EGID of a token that stands for all groups of its user."""
@@ -163,6 +167,21 @@ class User(PoolObject):
     def credentials(self) -> tuple[str, str, bool]:
         """The driver, password and enabled flag. Changing any of them ends the user's logins."""
         return self.driver, self.password, self.enabled
+
+    @property
+    def has_provider(self) -> bool:
+        """Whether LDAP or OpenID Connect decides on the user's access. Never true of oneadmin."""
+        return self.driver in (LDAP_DRIVER, OIDC_DRIVER) and self.oid != ONEADMIN
+
+    @property
+    def is_suspended(self) -> bool:
+        """Whether the user is disabled only until their identity provider admits them again."""
+        return not self.enabled and self.stamp.startswith(SUSPENDED)
+
+    @property
+    def is_locked_out(self) -> bool:
+        """Whether the user is disabled until an administrator enables them."""
+        return not (self.enabled or self.is_suspended)
 
     def admits(self, token: LoginToken) -> bool:
         """Return True if the user is enabled, and in the group that limits the token, if any."""

@@ -9,6 +9,7 @@ such calls to it.
 - ``logins``, ``logouts``, ``revocations``: how tokens and console logins begin and end.
 - ``second_factors``: one-time codes for the console.
 - ``directory_users``, ``provider_users``: accounts from LDAP and OpenID Connect.
+- ``suspensions``, ``credential_rules``: end their access when the provider drops them.
 - ``receipts``: idempotency keys for the console's calls.
 - ``serveradmin``: the credentials of OpenNebula's services.
 """

@@ -15,7 +15,7 @@ import msgspec
 
 from oned.model.access import rules
 from oned.model.access.callers import ONEADMIN
-from oned.model.accounts import disclosure, users
+from oned.model.accounts import denials, disclosure, users
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import LDAP_DRIVER, User
 from oned.model.audit import describing
@@ -25,7 +25,7 @@ from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure, wrong_para
 from oned.model.calls.registry import WHOLE_REQUEST, Method, string
 from oned.model.pools import search
 from oned.model.tables.entry import Reader
-from oned.resources.accounts import acls, administrators, memberships
+from oned.resources.accounts import acls, administrators, memberships, revocations
 
 
 class Entry(NamedTuple):
@@ -34,6 +34,7 @@ class Entry(NamedTuple):
     Attributes:
         groups: normalized DNs.
         is_group_admin: None if the directory does not manage this role.
+        is_outsider: the user is not in the group that the directory requires for a login.
     """
 
     dn: str
@@ -41,6 +42,7 @@ class Entry(NamedTuple):
     is_group_admin: bool | None
     mapping_key: str
     default_gid: int | None
+    is_outsider: bool = False
 
 
 class Account(NamedTuple):
@@ -83,12 +85,13 @@ def map_groups(reader: Reader, name: str, entry: Entry) -> Account | None:
 def is_current(reader: Reader, account: Account) -> bool:
     """Return True if the user exists, with exactly the account's groups and administrator roles.
 
-    Roles are not compared if ``account.administered`` is None. oneadmin always counts as current.
+    Roles are not compared if ``account.administered`` is None. oneadmin always counts as current,
+    and a suspended user never does.
     """
     user = users.by_name(reader, account.name)
     if user is None or user.oid == ONEADMIN:  # oneadmin's groups never change.
         return user is not None
-    if user.groups != account.gids:
+    if user.groups != account.gids or denials.add_to(reader, user).is_suspended:
         return False
     groups = filter(None, (Group.load(reader, gid) for gid in user.groups))
     wanted = account.administered
@@ -128,8 +131,8 @@ SYNCHRONIZE = replace(
 def synchronize(call: Call, account: Account, driver: str = LDAP_DRIVER) -> bool:
     """Create or update a user to match ``account``. Return False if it matched already.
 
-    The user, its groups and its administrator roles change in one log entry. A user who gains a
-    group loses its login tokens.
+    The user, its groups and its administrator roles change in one log entry. A suspended user is
+    enabled again.
 
     Raises:
         Failure: the name belongs to a user of another driver, or a new user's group is full.
@@ -145,18 +148,29 @@ def synchronize(call: Call, account: Account, driver: str = LDAP_DRIVER) -> bool
         for group in () if user else groups:
             memberships.check_room(call, group)
         user = draft.update(user) if user else _create(draft, account, groups[0], driver)
-        if user.gid not in account.gids:
-            user.gid, user.gname = groups[0].oid, groups[0].name
-        if account.gids - user.groups:
-            # A group's administrator may have made the account and a token in advance.
-            user.tokens = []
-        _set_roles(draft, user, account)
-        for gid in sorted(user.groups - account.gids):
-            draft.edit(Group, gid).remove_user(user.oid)
-        user.groups = set(account.gids)
-        for group in groups:
-            group.users.add(user.oid)
+        if denials.add_to(call.reader, user).is_suspended:
+            revocations.enable(draft, user)
+        set_groups(draft, user, account.gids, administered=account.administered)
     return True
+
+
+def set_groups(
+    draft: Draft, user: User, gids: frozenset[int], *, administered: frozenset[int] | None
+) -> None:
+    """Make a user in the draft a member of exactly ``gids``, and administrator of ``administered``.
+
+    With None, the user keeps that role in the remaining groups. The lowest ID replaces a lost
+    primary group.
+    """
+    groups = [draft.edit(Group, gid) for gid in sorted(gids)]
+    if user.gid not in gids:
+        user.gid, user.gname = groups[0].oid, groups[0].name
+    _set_roles(draft, user, gids, administered)
+    for gid in sorted(user.groups - gids):
+        draft.edit(Group, gid).remove_user(user.oid)
+    user.groups = set(gids)
+    for group in groups:
+        group.users.add(user.oid)
 
 
 def _create(draft: Draft, account: Account, group: Group, driver: str) -> User:
@@ -174,15 +188,17 @@ def _create(draft: Draft, account: Account, group: Group, driver: str) -> User:
     return user
 
 
-def _set_roles(draft: Draft, user: User, account: Account) -> None:
-    """Make the user an administrator of exactly the groups in ``account.administered``.
+def _set_roles(
+    draft: Draft, user: User, kept: frozenset[int], administered: frozenset[int] | None
+) -> None:
+    """Make the user an administrator of exactly the groups in ``administered``.
 
-    If that is None, the user only loses the role in groups that they leave. The ACL rules of all
+    If that is None, the user only loses the role in groups outside ``kept``. The ACL rules of all
     roles are added and deleted together, because the roles share one rule.
     """
-    groups = [draft.edit(Group, gid) for gid in sorted(user.groups | account.gids)]
+    groups = [draft.edit(Group, gid) for gid in sorted(user.groups | kept)]
     old = frozenset(it.oid for it in groups if user.oid in it.admins)
-    new = old & account.gids if account.administered is None else account.administered
+    new = old & kept if administered is None else administered
     for group in groups:
         (group.admins.add if group.oid in new else group.admins.discard)(user.oid)
     before, after = (

@@ -1,6 +1,7 @@
 """Login tokens, which stand in for a password, and may be limited in time or to one group.
 
-In a federation, a slave zone forwards ``one.user.login`` to the master zone.
+In a federation, a slave zone forwards ``one.user.login`` to the master zone. ``credential_rules``
+limits the tokens that users of LDAP and OpenID Connect can create.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from oned.model.accounts import denials, second_factors, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
-from oned.model.calls.failures import action_error, not_found, wrong_parameter
+from oned.model.calls.failures import not_found, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
 from oned.resources.accounts import revocations
@@ -31,29 +32,10 @@ def register(registry: Registry) -> None:
         *(string("username"), string("token", secret=True), integer("valid_period")),
         Parameter("egid", Type.INT, default=users.NO_EGID),
         at_master=True,
-        prepare=_prepare,
+        prepare=revocations.new_stamp,
         rights=verbs.needed(Right.MANAGE, User.KIND),
         summary="Make, keep or (period 0) delete a login token",
     )
-
-
-def _prepare(call: Call, name: str, _token: str, period: int, _egid: int) -> str:
-    """Prepare a login call that a slave zone is about to forward to the master.
-
-    Refuses if the caller asks for a token that their session may not get. Returns a random ID,
-    which identifies the revocation if the call revokes tokens.
-    """
-    _check_session(call, name, period)  # The master does not learn how the caller has logged in.
-    return revocations.new_stamp(call)
-
-
-def _check_session(call: Call, name: str, period: int) -> None:
-    """Refuse if the caller asks for a token of their own, but their session may not get tokens.
-
-    ``name`` is the token's user. A ``period`` of 0 means a revocation, which is not refused.
-    """
-    if period != 0 and name == call.caller.uname and not call.caller.gets_tokens:
-        raise action_error("For a new token, log in to the console by single sign-on")
 
 
 def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepared: str = "") -> str:
@@ -65,7 +47,6 @@ def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepare
     A period of -1 means no expiry. For LDAP, OIDC and SAML users, the validity is cut to one day.
     ``prepared`` is the revocation's ID, if a slave zone has forwarded the call.
     """
-    _check_session(call, name, period)
     known = users.by_name(call.reader, name)
     if known is None:
         raise not_found(User.KIND.word, -1)

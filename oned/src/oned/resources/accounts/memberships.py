@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from oned.model.access.callers import ONEADMIN
+from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import preferences
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import User
+from oned.model.accounts.users import OIDC_DRIVER, User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
@@ -35,6 +35,13 @@ def register(registry: Registry) -> None:
         )
 
 
+def are_managed(call: Call, user: User) -> bool:
+    """Return True if an identity provider sets the user's groups at each login."""
+    if user.driver == OIDC_DRIVER:
+        return bool(call.config.oidc.groups_claim)
+    return user.driver in DRIVER_MANAGED
+
+
 def check_room(call: Call, group: Group) -> None:
     """Refuse a new member if the group's USER_QUOTA is used up.
 
@@ -58,14 +65,18 @@ def _chgrp(call: Call, oid: int, gid: int) -> int:
 def change_primary(draft: Draft, oid: int, gid: int) -> None:
     """Make ``gid`` the primary group of user ``oid``, or refuse if that is not allowed.
 
-    The user leaves the former primary group, unless it was a member of the new one already.
+    The user leaves the former primary group, unless it was a member of the new one already. If a
+    provider manages the user's groups, the only new group can be ``users``, to take rights away.
     """
     call = draft.call
     if gid < 0:
         raise wrong_parameter("Wrong group ID", attribute="GROUP_ID")
     user = call.load(User, oid)
-    if user.driver in DRIVER_MANAGED and gid not in user.groups:
-        raise wrong_parameter(f"Groups cannot be manually managed for auth driver {user.driver}")
+    if are_managed(call, user) and gid not in (*user.groups, USERS_GROUP):
+        raise wrong_parameter(
+            f"Groups cannot be manually managed for auth driver {user.driver}. To take rights"
+            " away, use delgroup, or chgrp to the group users"
+        )
     group = call.load(Group, gid)
     if oid == ONEADMIN:
         raise internal_error(
@@ -90,7 +101,12 @@ def change_primary(draft: Draft, oid: int, gid: int) -> None:
 
 
 def _leave(draft: Draft, user: User, gid: int) -> None:
-    """Remove a user from a group, and revoke its administrator role there."""
+    """Remove a user from a group, and revoke its administrator role there.
+
+    Warns the caller if the user's identity provider can undo this.
+    """
+    if are_managed(draft.call, user):
+        draft.call.warn("The user's next login sets the groups again: change the provider's too")
     draft.update(user).groups.discard(gid)
     if group := Group.load(draft.call.reader, gid):
         if user.oid in group.admins:
@@ -99,21 +115,18 @@ def _leave(draft: Draft, user: User, gid: int) -> None:
 
 
 def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
-    """Load a user and a group, and require the MANAGE right on both.
-
-    Refuses a user whose groups are managed by its authentication driver.
-    """
+    """Load a user and a group, and require the MANAGE right on both."""
     user = call.load(User, oid)
-    if user.driver in DRIVER_MANAGED:
-        raise action_error(f"Groups cannot be manually managed for auth driver {user.driver}")
     group = call.load(Group, gid)
     call.authorize(needs(Right.MANAGE, user, User.KIND), needs(Right.MANAGE, group, Group.KIND))
     return user, group
 
 
 def _add_group(call: Call, oid: int, gid: int) -> int:
-    """Add user ``oid`` to a secondary group, and return ``oid``."""
+    """Add user ``oid`` to a secondary group, and return ``oid``. Refuse a provider's groups."""
     user, group = _for_membership(call, oid, gid)
+    if are_managed(call, user):
+        raise action_error(f"Groups cannot be manually managed for auth driver {user.driver}")
     if not user.add_group(gid):
         raise action_error("User is already in this group", attribute="GROUP_ID")
     check_room(call, group)

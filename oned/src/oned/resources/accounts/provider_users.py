@@ -16,6 +16,7 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
+from oned.config.oidc import OidcSettings
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import denials, users
 from oned.model.accounts.groups import Group
@@ -37,11 +38,26 @@ USED = "This answer of the provider was used already. Log in again"
 
 
 class Person(Struct, frozen=True):
-    """A verified person. ``name`` is for a new account, and ``gids`` are the mapped groups."""
+    """A verified person. ``name`` is for a new account, and ``gids`` are the mapped groups.
+
+    With ``keeps_groups``, the provider manages no groups, and an existing account keeps its own.
+    """
 
     identity: str
     name: str
     gids: frozenset[int]
+    keeps_groups: bool = False
+
+    def groups_for(self, user: User | None) -> frozenset[int]:
+        """Return the groups that the person's account should have. None is a new account."""
+        return frozenset(user.groups) if user and self.keeps_groups else self.gids
+
+
+class NotEntitled(Failure):
+    """The provider has verified a person, but their claims do not admit them to this cloud."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(Code.AUTHENTICATION, text)
 
 
 def identity(issuer: str, subject: str) -> str:
@@ -73,7 +89,7 @@ def map_groups(reader: Reader, claimed: frozenset[str], default: str) -> frozens
     Without a match, return the ID of the group named ``default``.
 
     Raises:
-        Failure: nothing matches, and the default group is missing or is oneadmin's.
+        NotEntitled: nothing matches, and the default group is missing or is oneadmin's.
     """
 
     def is_mapped(group: Group) -> bool:
@@ -85,8 +101,32 @@ def map_groups(reader: Reader, claimed: frozenset[str], default: str) -> frozens
         return gids
     gid = objects.named(reader, Group.KIND, default) if default else None
     if gid is None or gid == ONEADMIN:
-        raise refusal("None of your groups may use this cloud. Ask its administrator")
+        raise NotEntitled("None of your groups may use this cloud. Ask its administrator")
     return frozenset({gid})
+
+
+def account_name(claimed: str) -> str:
+    """Return a provider's user name with the punctuation that names forbid percent-encoded."""
+    return "".join(
+        quote(character, safe="")
+        if character.isprintable() and names.check_name(character, also_forbidden=" ")
+        else character
+        for character in claimed[: names.NAME_LENGTH_MAX + 1]
+    )
+
+
+def person_of(
+    reader: Reader, settings: OidcSettings, who: str, name: str, claimed: frozenset[str]
+) -> Person:
+    """Return the person with the identity ``who``, given the provider's user and group names.
+
+    Raises:
+        NotEntitled: the person would have no group.
+    """
+    keeps_groups = not settings.groups_claim
+    user = find(reader, who) if keeps_groups else None
+    gids = frozenset(user.groups) if user else map_groups(reader, claimed, settings.default_group)
+    return Person(who, account_name(name), gids, keeps_groups)
 
 
 def find(reader: Reader, who: str) -> User | None:
@@ -107,10 +147,10 @@ def check(reader: Reader, person: Person) -> User | None:
     """Return a person's existing account, or None if there is none yet but one can be created.
 
     Raises:
-        Failure: the account is disabled, or the name for a new one is invalid or taken.
+        Failure: the account is locked out, or the name for a new one is invalid or taken.
     """
     if user := find(reader, person.identity):
-        if not user.enabled:
+        if user.is_locked_out:
             raise refusal("Your account is disabled")
         return user
     if flaw := names.check_name(person.name, also_forbidden=" "):
@@ -130,7 +170,9 @@ def _synchronize(call: Call, encoded: str) -> bool:
         raise wrong_parameter("This is no account of a provider's user") from None
     check_level(call)
     user = check(call.reader, person)
-    account = Account(user.name if user else person.name, person.identity, person.gids, None)
+    account = Account(
+        user.name if user else person.name, person.identity, person.groups_for(user), None
+    )
     return directory_users.synchronize(call, account, OIDC_DRIVER)
 
 

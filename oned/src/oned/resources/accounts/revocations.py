@@ -12,9 +12,10 @@ from __future__ import annotations
 
 import hashlib
 
-from oned.model.accounts import denials
+from oned.model.access.callers import SERVER
+from oned.model.accounts import denials, second_factors
 from oned.model.accounts.denials import ACCOUNT, ALL_TOKENS, DENIALS, Denial
-from oned.model.accounts.users import User
+from oned.model.accounts.users import SUSPENDED, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import transient
@@ -54,8 +55,9 @@ def _record(draft: Draft, user: User) -> None:
     """Invalidate outdated tokens and logins just before a changed user is stored.
 
     Deletes the tokens that the change makes unusable, and the tokens without a serial that it would
-    make usable again. If the credentials have changed, ends the user's console logins. Does nothing
-    for a new user.
+    make usable again. Deletes all tokens if the user is linked to an identity provider, or gains a
+    group from it. If the credentials have changed or the second factor is gone, ends the user's
+    console logins. Does nothing for a new user.
     """
     call = draft.call
     if draft.is_new(User, user.oid) or (before := User.load(call.reader, user.oid)) is None:
@@ -67,9 +69,15 @@ def _record(draft: Draft, user: User) -> None:
         for token in user.tokens
         if user.admits(token) == before.admits(token) or (user.admits(token) and token.serial)
     ]
-    if user.credentials != before.credentials:
+    # A group's administrator may have made the account and a token in advance.
+    is_promoted = call.caller == SERVER and not user.groups <= before.groups
+    if user.has_provider and (is_promoted or user.driver != before.driver):
+        user.tokens = []
+    # Enrolling a factor renews a console login, which must not be repeatable.
+    has_lost_factor = second_factors.has_one(before) and not second_factors.has_one(user)
+    if user.credentials != before.credentials or has_lost_factor:
         if are_recorded(call.reader):
-            user.stamp = new_stamp(call)
+            user.stamp = (SUSPENDED if user.is_suspended else "") + new_stamp(call)
         else:
             logouts.end_all(draft, user.oid)
 
@@ -104,14 +112,14 @@ def revoke(call: Call, user: User, subject: str, prepared: str) -> None:
     is_forwarded = call.caller.zone_id >= 0
     with Draft(call) as draft:
         if is_recorded and not (call.membership.writes_shared or is_forwarded):
-            _store(draft, denial)
+            store(draft, denial)
         elif is_recorded and prepared:
             denial.apply(draft.update(user))
         else:
             denial.revoke(draft.update(user))
 
 
-def _store(draft: Draft, denial: Denial) -> None:
+def store(draft: Draft, denial: Denial) -> None:
     """Store a denial, and warn the caller that it applies only in this zone so far.
 
     Disabling an account also ends its console logins. Refuses if there are too many denials.

@@ -231,7 +231,6 @@ def _reset(call: Call, oid: int) -> int:
     if not factors.has_one(user):
         return oid
     user.factor = Factor()
-    user.stamp = revocations.new_stamp(call)
     for name in factors.SUNSTONE_VECTORS:
         if vector := user.template.vector(name):
             gone = (*factors.SUNSTONE_SECRETS, factors.WEBAUTHN)

@@ -19,7 +19,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import transient, wrong_parameter
 from oned.model.federation import log, membership
 from oned.model.tables.entry import Reader
-from oned.resources.accounts import revocations
+from oned.resources.accounts import revocations, suspensions
 
 SENT_MAX = 16
 """Denials in one message, which are about one user."""
@@ -74,10 +74,12 @@ def carry_out(call: Call, sent: Sequence[Denial]) -> None:
         raise transient("the master zone cannot take denials yet")
     call.audit_event = describing.by_leader("federation.denial")
     user = User.load(call.reader, sent[0].uid)
-    if user and any(denial.is_due(user) for denial in sent):
+    if user and (due := [denial for denial in sent if denial.is_due(user)]):
         with Draft(call) as draft:
-            for denial in sent:
+            for denial in due:
                 denial.apply(draft.update(user))
+                if (denial.subject, denial.author) == (ACCOUNT, denials.PROVIDER):
+                    suspensions.withdraw_groups(draft, user)
 
 
 def close(call: Call, uid: int) -> None:

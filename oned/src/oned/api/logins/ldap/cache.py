@@ -25,7 +25,7 @@ class Verdict(NamedTuple):
 
     def is_for(self, user: User) -> bool:
         """Return True if this cached login is the user's, and has not been revoked since."""
-        return (self.uid, self.stamp) == (user.oid, user.stamp)
+        return user.enabled and (self.uid, self.stamp) == (user.oid, user.stamp)
 
 
 class Verdicts(OrderedDict[bytes, Verdict]):

@@ -51,8 +51,11 @@ class _VerifiedTls(ldap3.Tls):  # type: ignore[misc]
         )
 
 
-def verify(path: Path, name: str, password: str) -> Entry | None:
+def verify(path: Path, name: str, password: str, *, with_outsiders: bool = False) -> Entry | None:
     """Return the user's entry, or None if every directory refuses the login.
+
+    An *outsider* has the right password, but is not in the required ``:group``. If no directory
+    admits them, ``with_outsiders`` returns an entry without groups instead of None.
 
     Raises:
         ConfigError: the file at ``path`` is invalid.
@@ -62,11 +65,14 @@ def verify(path: Path, name: str, password: str) -> Entry | None:
         return None
     name, directories = ldap.load(path).select(name)
     is_complete = True
+    outsider = None
     for replicas in directories:
         for server in replicas:
             try:
-                if entry := _ask(server, path.parent, name, password):
+                entry = _ask(server, path.parent, name, password)
+                if entry and not entry.is_outsider:
                     return entry
+                outsider = outsider or entry
                 break
             except (LDAPException, OSError) as error:
                 _log.warning("LDAP server failed", host=server.host, error=describe(error))
@@ -74,7 +80,7 @@ def verify(path: Path, name: str, password: str) -> Entry | None:
             is_complete = False
     if not is_complete:
         raise ConnectionError("no server of a directory answered")
-    return None
+    return outsider if with_outsiders else None
 
 
 def unreachable(path: Path) -> list[str]:
@@ -163,7 +169,7 @@ def _connected(server: ldap.Server, folder: Path, *, is_anonymous: bool = False)
 def _find(link: Any, server: ldap.Server, name: str) -> Entry | None:
     """Search for a user, and return their entry with its groups.
 
-    Returns None unless exactly one entry matches and it is in the required group, if there is one.
+    Returns None unless exactly one entry matches. A user outside the required group gets no groups.
     """
     wanted = {server.user_field, server.user_group_field, "memberOf"} - {"dn"}
     matches = _search(link, server.base, server.user_field, name, sorted(wanted))
@@ -188,7 +194,7 @@ def _find(link: Any, server: ldap.Server, name: str) -> Entry | None:
         )
 
     if server.group and normalize(server.group) not in groups_below(server.group):
-        return None
+        return Entry(user["dn"], frozenset(), None, server.mapping_key, None, is_outsider=True)
     groups = groups_below(server.group_base or server.base)
     admins = server.group_admin_group_dn
     is_admin = normalize(admins) in groups if admins else None

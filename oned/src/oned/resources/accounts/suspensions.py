@@ -1,0 +1,54 @@
+"""Suspends a user whom their identity provider (LDAP or OpenID Connect) no longer admits.
+
+A *suspended* user is disabled, which ends their tokens, logins and deferred work. Unlike an
+administrator's lockout, a suspension ends at the next login that the provider admits. A zone that
+cannot change the federation's users stores it as a *denial* (``oned.model.accounts.denials``).
+"""
+
+from __future__ import annotations
+
+from oned.model.access.callers import ONEADMIN, USERS_GROUP
+from oned.model.accounts import denials
+from oned.model.accounts.denials import ACCOUNT, PROVIDER, Denial
+from oned.model.accounts.users import User
+from oned.model.audit import describing
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import transient
+from oned.resources.accounts import directory_users, memberships, revocations
+
+
+def suspend(call: Call, uid: int, name: str) -> None:
+    """Suspend the user with this ID and name, if they are enabled and have a provider.
+
+    While a server or zone is too old to store stamps, the user is disabled as by an administrator.
+
+    Raises:
+        Failure: this zone can neither change the user nor store a denial.
+    """
+    user = denials.load(call.reader, uid)
+    if user is None or user.name != name or not (user.enabled and user.has_provider):
+        return
+    call.audit_event = describing.by_leader("user.suspend")
+    denial = Denial(uid, ACCOUNT, name, f"a{revocations.new_stamp(call)}", PROVIDER)
+    is_recorded = revocations.are_recorded(call.reader)
+    with Draft(call) as draft:
+        if call.membership.writes_shared:
+            revoke = denial.apply if is_recorded else denial.revoke
+            revoke(draft.update(user))
+            withdraw_groups(draft, user)
+        elif is_recorded:
+            revocations.store(draft, denial)
+        else:
+            raise transient("Only the master can suspend a user until all zones are upgraded")
+
+
+def withdraw_groups(draft: Draft, user: User) -> None:
+    """Remove a user from their secondary groups, from group oneadmin, and from all group roles.
+
+    Every user needs a primary group, so that one stays, or ``users`` replaces oneadmin. Groups that
+    are managed locally are left alone, because the provider could not give them back.
+    """
+    if memberships.are_managed(draft.call, user):
+        primary = USERS_GROUP if user.gid == ONEADMIN else user.gid
+        directory_users.set_groups(draft, user, frozenset({primary}), administered=frozenset())
