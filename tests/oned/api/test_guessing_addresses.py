@@ -107,8 +107,8 @@ async def test_parallel_guesses_wait_longer_and_cannot_take_a_users_first_attemp
 
 async def test_invented_names_do_not_erase_the_failures_of_a_user(log_in, monkeypatch):
     monkeypatch.setattr(throttle, "REMEMBERED_MAX", 3)
-    for name in ["oneadmin"] * throttle.FREE + list("abcde"):
-        assert await log_in(f"{name}:guess") == (False, 0)
+    for number, name in enumerate(["oneadmin"] * throttle.FREE + list("abcde")):
+        assert await log_in(f"{name}:guess{number}") == (False, 0)
     assert await log_in("oneadmin:guess") == (None, 0)
 
 

@@ -1,5 +1,7 @@
 """Guesses of passwords are slow, and slow down nobody else."""
 
+import hashlib
+
 import pytest
 
 from oned.api.logins import throttle as guesses
@@ -43,8 +45,8 @@ def log_in(database):
 
 def test_ten_thousand_guesses_an_hour_are_a_few_hundred(log_in):
     looked_at = 0
-    for _ in range(10_000):
-        looked_at += log_in("oneadmin:guess") is False
+    for number in range(10_000):
+        looked_at += log_in(f"oneadmin:guess{number}") is False
         log_in.clock.now += 0.36
     assert looked_at < FREE + 5 + 3600 / PAUSE_MAX_SECONDS
     assert len(log_in.refused) == 10_000 - looked_at
@@ -53,8 +55,8 @@ def test_ten_thousand_guesses_an_hour_are_a_few_hundred(log_in):
 def test_the_right_password_gets_through(log_in):
     assert log_in(RIGHT, "office")
     for address in ("attacker", "office"):
-        while log_in("oneadmin:guess", address) is False:
-            pass
+        for number in range(FREE):
+            assert log_in(f"oneadmin:guess{number}", address) is False
     # The attacker's right guess tells nothing now, though the server remembers the session.
     assert log_in(RIGHT) is None
     # A new address, and the one behind which the user logged in before.
@@ -88,6 +90,37 @@ def test_expired_tokens_and_stale_sessions_of_services_are_no_guesses(log_in, da
         assert log_in("oneadmin:old") is False
         assert log_in("serveradmin:oneadmin:stale") is False
     assert log_in(RIGHT)
+
+
+def generated(seed):
+    return hashlib.sha256(str(seed).encode()).hexdigest()
+
+
+def give_tokens(database, *tokens, driver="core"):
+    user = users.by_name(database, "oneadmin")
+    user.driver = driver
+    user.tokens = [users.LoginToken(token, users.NEVER, -1) for token in tokens]
+    database.apply(Change((user.update(),)))
+
+
+@pytest.mark.parametrize("dead", [["old"], [generated(0)], [generated(n) for n in range(50)]])
+@pytest.mark.parametrize("valid", ["opennebula", "chosen", generated("valid")])
+def test_forgotten_jobs_lock_out_no_secret_that_is_new_to_the_server(log_in, database, dead, valid):
+    give_tokens(database, "chosen", generated("valid"))
+    answers = [log_in(f"oneadmin:{secret}") for secret in dead * 2 * FREE]
+    assert answers.count(False) == FREE
+    assert log_in(f"oneadmin:{valid}")
+
+
+@pytest.mark.parametrize("driver", ["core", "oidc", "public", "server_cipher"])
+def test_guesses_pause_only_chosen_tokens_that_never_worked_from_there(log_in, database, driver):
+    give_tokens(database, "1234", "used", generated("valid"), driver=driver)
+    assert log_in("oneadmin:used")
+    for number in range(FREE):
+        assert log_in(f"oneadmin:{number}") is False
+    assert log_in("oneadmin:used")
+    assert log_in(f"oneadmin:{generated('valid')}")
+    assert log_in("oneadmin:1234") is None
 
 
 def test_memory_is_bounded(monkeypatch):

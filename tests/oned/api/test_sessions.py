@@ -6,8 +6,9 @@ import pytest
 
 from oned.api.logins import authenticator as auth
 from oned.api.logins.authenticator import Authenticator
+from oned.api.logins.cipher_tokens import open_cipher_token, seal_cipher_token
 from oned.clock_and_rng import Sources
-from oned.model.accounts import users
+from oned.model.accounts import passwords, users
 from oned.model.accounts.users import User
 from oned.model.tables.entry import Change
 
@@ -62,7 +63,7 @@ def test_a_remembered_session_costs_one_row_when_another_user_changed(
     def compare(*_):
         raise AssertionError("the password was compared again")
 
-    monkeypatch.setattr(auth, "_core_matches", compare)
+    monkeypatch.setattr(passwords, "matches", compare)
     assert log_in(authenticator, database) is first
 
 
@@ -72,14 +73,14 @@ def test_a_session_is_forgotten_when_the_time_goes_back(
     clock.now += 86400
     log_in(authenticator, database)
     clock.now -= 86400
-    monkeypatch.setattr(auth, "_core_matches", lambda *_: False)
+    monkeypatch.setattr(passwords, "matches", lambda *_: False)
     assert log_in(authenticator, database) is None
 
 
 def test_a_session_is_remembered_for_its_time_only(authenticator, database, clock, monkeypatch):
     log_in(authenticator, database)
     clock.now += 901
-    monkeypatch.setattr(auth, "_core_matches", lambda *_: False)
+    monkeypatch.setattr(passwords, "matches", lambda *_: False)
     assert log_in(authenticator, database) is None
 
 
@@ -107,12 +108,12 @@ def test_an_umask_of_the_user_counts_unless_it_is_none(authenticator, database):
 
 @pytest.mark.parametrize("token", ["", "=", "AAAA", "é", "A" * 22 + "=="])
 def test_bad_cipher_tokens(token):
-    assert auth.open_cipher_token("0" * 64, token, "a:b") is None
-    assert auth.open_cipher_token("short", token, "a:b") is None
+    assert open_cipher_token("0" * 64, token, "a:b") is None
+    assert open_cipher_token("short", token, "a:b") is None
 
 
 def test_a_cipher_token_is_opened():
     stored = User(name="s", password="0123456789abcdef" * 4).password
-    token = auth.seal_cipher_token(stored, "s:alice", 1234)
-    assert auth.open_cipher_token(stored, token, "s:alice") == 1234
-    assert auth.open_cipher_token(stored, token, "s:bob") is None
+    token = seal_cipher_token(stored, "s:alice", 1234)
+    assert open_cipher_token(stored, token, "s:alice") == 1234
+    assert open_cipher_token(stored, token, "s:bob") is None

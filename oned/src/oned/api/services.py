@@ -6,6 +6,7 @@ IP address.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
@@ -19,12 +20,15 @@ from oned.api.xmlrpc import write_success
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.model.access.callers import Caller
+from oned.model.accounts import protection
 from oned.model.accounts.denials import LOGIN_TABLES
+from oned.model.tables.levels import Level
 from oned.net.disconnects import Disconnects
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
 
 _CALLS_DEBUG_LEVEL = 3
+_REFUSAL_DELAY_MAX_SECONDS = 0.5
 
 
 class Services(TransactionServices):
@@ -54,7 +58,7 @@ class Services(TransactionServices):
         self.clients = Clients(config.trusted_proxies, self.vault)
         self.peer_calls = PeerCalls(database)
         self.disconnects = Disconnects(lambda: self.metrics.reject("answer_not_taken"))
-        self.tickets = Tickets(self.vault, sources)
+        self.tickets = Tickets(self.vault, sources, lambda: self.level >= Level.SHARED_FAULTS)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,
             expiration=config.session_expiration_time_seconds,
@@ -63,9 +67,45 @@ class Services(TransactionServices):
             creates_users=config.creates_ldap_users,
             tickets=self.tickets,
             seats=min(config.xmlrpc.max_conn // 4, config.xmlrpc.max_conn_per_address // 2),
+            hasher=self.hasher,
         )
         self.ask_directory: Callable[[str, str], Awaitable[None]] | None = None
         """Set if LDAP is used. Await it with a session and address before ``caller``."""
+
+    async def authenticate(self, session: str, address: str, *, via: str = "api") -> Caller | None:
+        """Wait for the throttle, LDAP and a slow hash as needed, then return what ``caller`` does.
+
+        In a protected zone, the first refusal of a session takes as long as a hash even if it needs
+        none, so that its duration does not reveal which names exist.
+
+        Raises:
+            Failure: LDAP cannot check the login, or too many hashes are waiting.
+            NeedsToken, TooManyGuesses, NoUsers: see ``caller``.
+        """
+        await self.slow_down(session, address, via=via)
+        started = self.sources.now()
+        if self.ask_directory:
+            await self.ask_directory(session, address)
+        await self.verify_password(session, address, via=via)
+        is_repeat = self.authenticator.has_failed(session, address)
+        caller = self.caller(session, address, via=via)
+        if caller is None and not is_repeat and protection.is_on(self.database.reader):
+            delay = min(self.hasher.last_seconds, _REFUSAL_DELAY_MAX_SECONDS)
+            await asyncio.sleep(started + delay - self.sources.now())
+        return caller
+
+    async def verify_password(self, session: str, address: str, *, via: str = "api") -> None:
+        """Compute the slow hash that ``caller`` needs to check this session, if it needs one.
+
+        Raises:
+            TooManyGuesses: the login is throttled. This is recorded in the audit trail.
+            Failure: too many hashes are waiting.
+        """
+        try:
+            await self.authenticator.verify_password(session, lambda: self.database.reader, address)
+        except TooManyGuesses:
+            self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
+            raise
 
     async def slow_down(self, session: str, address: str, *, via: str = "api") -> None:
         """Delay a password check if logins for many different users have failed from ``address``.
@@ -83,6 +123,7 @@ class Services(TransactionServices):
     def caller(self, session: str, address: str, *, via: str = "api") -> Caller | None:
         """Authenticate a session against this server's tables. Return the caller, or None if wrong.
 
+        This never waits, so a call's first check must use ``authenticate``.
         A refused login is recorded in the audit trail, with ``via`` as the interface that was used.
 
         Raises:

@@ -17,7 +17,7 @@ from aiohttp import web
 from msgspec import Struct
 
 from oned.api.channels.http_access import Refusal, authenticate
-from oned.api.logins.authenticator import SERVER_CIPHER
+from oned.api.logins.credentials import SERVER_CIPHER
 from oned.api.logins.tickets import NO_KEY, Holder, Proof, Ticket
 from oned.api.server import Internals
 from oned.background import Supervisor

@@ -178,8 +178,16 @@ class Viewer:
         body = call.load_authorized(Network, oid, Right.USE, lock=False).body()
         return parse(sealing.shown(call, Network, body))
 
+    async def verify_password(self, password: str) -> None:
+        """Compute the slow hash that ``has_password`` needs for ``password``, if it needs one.
+
+        Raises ``TooManyGuesses`` if the login is throttled, or ``Failure`` if the queue is full.
+        """
+        session = f"{self.caller.uname}:{password}"
+        await self.services.verify_password(session, self._address, via="console")
+
     def has_password(self, password: str) -> bool:
-        """Return True if ``password`` authenticates this user.
+        """Return True if ``password`` authenticates this user. Await ``verify_password`` first.
 
         A wrong one is audited and counts towards the login throttle, which raises
         ``TooManyGuesses``.

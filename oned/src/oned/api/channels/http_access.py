@@ -73,10 +73,7 @@ async def authenticate(
     if services.database.is_removed:
         raise Refusal(503, REMOVED)
     try:
-        await services.slow_down(session, address, via=via)
-        if services.ask_directory:
-            await services.ask_directory(session, address)
-        caller = session and services.caller(session, address, via=via)
+        caller = session and await services.authenticate(session, address, via=via)
     except Failure as failure:
         raise Refusal.of(failure) from None
     except TooManyGuesses as error:

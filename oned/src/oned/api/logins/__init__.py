@@ -4,8 +4,9 @@ A *session* is the credential string that each call carries: ``user:password``, 
 *ticket*, which the web console issues and signs at login. What a user may then do is decided in
 ``oned.model.access``.
 
-Start reading at ``authenticator``. ``tickets`` and ``cipher_tokens`` check the credentials of the
-console and of OpenNebula's services. ``throttle`` slows down guesses at one user's password, and
+Start reading at ``authenticator``. ``password_checks`` checks passwords, ``credentials`` tokens,
+and ``tickets`` and ``cipher_tokens`` the secrets of the console and of OpenNebula's services.
+``guessing`` decides what is a guess: ``throttle`` slows down guesses at one user's password, and
 ``addresses`` guesses at many users'. ``ldap`` and ``oidc`` are the clients of external identity
 services.
 """

@@ -53,21 +53,46 @@ class _Wrong(NamedTuple):
     until: float
 
 
+def _add_failure(
+    table: OrderedDict[bytes, _Wrong], key: bytes, earlier: _Wrong | None, now: float
+) -> int:
+    """Store one more failure than ``earlier`` under ``key``, and return the new number."""
+    count = earlier.number + 1 if earlier and now - earlier.at < MEMORY_SECONDS else 1
+    pause = Backoff(PAUSE_SECONDS, PAUSE_MAX_SECONDS).nth(count - FREE) if count >= FREE else 0.0
+    table[key] = _Wrong(count, now, now + pause)
+    if len(table) > REMEMBERED_MAX:
+        table.popitem(last=False)
+    return count
+
+
+def _pause_left(failures: _Wrong | None, now: float) -> float:
+    """Return the seconds until the pause after ``failures`` ends, or 0."""
+    pause = failures.until - now if failures else 0.0
+    # A pause above the maximum means that the clock was set back: ignore it.
+    return pause if 0 < pause <= PAUSE_MAX_SECONDS else 0.0
+
+
 class Guesses:
     """Counts wrong passwords. It sees only keyed hashes, never names or passwords."""
 
     def __init__(self) -> None:
         self._wrong: OrderedDict[bytes, _Wrong] = OrderedDict()
         self._unknown: OrderedDict[bytes, _Wrong] = OrderedDict()
+        self._sessions: OrderedDict[bytes, _Wrong] = OrderedDict()
         self._proven: OrderedDict[bytes, None] = OrderedDict()
 
     def __bool__(self) -> bool:
-        """Whether any failure is recorded."""
+        """Whether any name has a failure on record."""
         return bool(self._wrong or self._unknown)
 
     def has_failed(self, who: bytes, now: float) -> bool:
         """Return True if ``who``, the hash of a name and address, has a recent failed login."""
         failures = self._wrong.get(who) or self._unknown.get(who)
+        return failures is not None and now - failures.at < MEMORY_SECONDS
+
+    def is_repeat(self, session: bytes, now: float) -> bool:
+        """Return True if ``session``, the hash of name, password and address, failed recently."""
+        failures = self._sessions.get(session)
         return failures is not None and now - failures.at < MEMORY_SECONDS
 
     def is_proven(self, session: bytes) -> bool:
@@ -82,12 +107,14 @@ class Guesses:
             session: hash of name, password and address.
             now: the time.
         """
-        failures = self._wrong.get(who) or self._unknown.get(who)
-        if failures is None or session in self._proven:
+        if session in self._proven:
             return 0.0
-        pause = failures.until - now
-        # A pause above the maximum means that the clock was set back: ignore it.
-        return pause if 0 < pause <= PAUSE_MAX_SECONDS else 0.0
+        by_name = self._wrong.get(who) or self._unknown.get(who)
+        return max(_pause_left(by_name, now), _pause_left(self._sessions.get(session), now))
+
+    def count_session(self, session: bytes, now: float) -> int:
+        """Record a failure of this very session, pause it if due, and return its failures."""
+        return _add_failure(self._sessions, session, self._sessions.pop(session, None), now)
 
     def wrong(self, who: bytes, now: float, *, is_user: bool = True) -> int:
         """Record a failed login, start its pause if due, and return the consecutive failures.
@@ -95,14 +122,7 @@ class Guesses:
         ``who`` is the hash of name and address. ``is_user`` says whether a user has that name.
         """
         failures = self._wrong.pop(who, None) or self._unknown.pop(who, None)
-        count = failures.number + 1 if failures and now - failures.at < MEMORY_SECONDS else 1
-        backoff = Backoff(PAUSE_SECONDS, PAUSE_MAX_SECONDS)
-        pause = backoff.nth(count - FREE) if count >= FREE else 0.0
-        table = self._wrong if is_user else self._unknown
-        table[who] = _Wrong(count, now, now + pause)
-        if len(table) > REMEMBERED_MAX:
-            table.popitem(last=False)
-        return count
+        return _add_failure(self._wrong if is_user else self._unknown, who, failures, now)
 
     def right(self, who: bytes, session: bytes) -> None:
         """Reset the failure count of ``who``, and exempt the successful ``session`` from pauses."""
@@ -112,6 +132,7 @@ class Guesses:
 
     def prove(self, session: bytes) -> None:
         """Record that a password has worked from an address, which exempts it from pauses."""
+        self._sessions.pop(session, None)
         self._proven[session] = None
         self._proven.move_to_end(session)
         if len(self._proven) > REMEMBERED_MAX:

@@ -5,6 +5,9 @@ The signature covers the user's stored password and driver, and the login token 
 changing any of them invalidates the ticket. It also covers the user's stamp and the token's serial,
 so changing them back does not revive it. Unlike ``user:secret``, a ticket has no colon.
 
+Converting a password's digest to a slow hash must not end logins. So a ticket over a digest has a
+second signature, without the password, which counts only once the user has a slow hash.
+
 The signature also says whether a one-time code was given as a second factor. Without one, a ticket
 is valid only while its user neither has nor needs a second factor.
 
@@ -18,17 +21,18 @@ import hmac
 import json
 import re
 from collections import OrderedDict
+from collections.abc import Callable
 from enum import StrEnum
 from typing import NamedTuple
 
 from oned.clock_and_rng import Sources
 from oned.fitness.clocks import is_future
-from oned.model.accounts import denials, second_factors, users
+from oned.model.accounts import denials, passwords, second_factors, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.failures import internal_error
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.entry import Reader
-from oned.resources.accounts import logouts
+from oned.resources.accounts import logouts, password_hashes
 from oned.transactions.vault import Vault
 
 PREFIX = "ticket."
@@ -39,6 +43,7 @@ NO_KEY = (
 ENDED_MAX = 4096
 """Logouts that a server keeps in memory, in case the zone cannot record them."""
 
+_SIGNATURE_LENGTH = 64
 _TICKET = re.compile(
     rf"ticket\.([0-9]{{1,10}})\.({logouts.LOGIN_ID})\.([0-9]{{1,11}})\.([0-9a-f]+)"
 )
@@ -82,9 +87,15 @@ class Holder(NamedTuple):
 
 
 class Tickets:
-    """Issues and checks tickets. One for each server."""
+    """Issues and checks tickets. One for each server.
 
-    def __init__(self, vault: Vault, sources: Sources) -> None:
+    ``may_sign_twice`` returns True once all servers accept a ticket with a second signature.
+    """
+
+    def __init__(
+        self, vault: Vault, sources: Sources, may_sign_twice: Callable[[], bool] = lambda: False
+    ) -> None:
+        self._may_sign_twice = may_sign_twice
         self._vault = vault
         self._sources = sources
         self._ended: OrderedDict[str, None] = OrderedDict()
@@ -105,7 +116,10 @@ class Tickets:
         if token and token.expires != users.NEVER:
             expires = min(expires, token.expires)
         ticket = Ticket(holder.user.oid, f"{now:010}-{self._sources.token(8)}", expires)
-        return ticket._replace(signature=_sign(cipher, ticket, holder))
+        signature = _sign(cipher, ticket, holder, holder.user.password)
+        if password_hashes.has_digest(holder.user) and self._may_sign_twice():
+            signature += _sign(cipher, ticket, holder, None)
+        return ticket._replace(signature=signature)
 
     def check(self, text: str, reader: Reader, *, is_pending: bool = False) -> Holder | None:
         """Return the holder of a ticket, or None if it is forged, expired or logged out.
@@ -124,7 +138,7 @@ class Tickets:
         tokens = [token for token in user.tokens if token.is_valid(now) and user.admits(token)]
         proofs = (Proof.PENDING,) if is_pending else (Proof.FIRST_FACTOR, Proof.CODE)
         for holder in (Holder(user, token, proof) for token in (None, *tokens) for proof in proofs):
-            if hmac.compare_digest(_sign(cipher, ticket, holder), ticket.signature):
+            if _is_signed(cipher, ticket, holder):
                 lacks_code = holder.proof is Proof.FIRST_FACTOR
                 return None if lacks_code and second_factors.is_asked(reader, user) else holder
         return None
@@ -143,10 +157,22 @@ class Tickets:
             self._ended.popitem(last=False)
 
 
-def _sign(cipher: AttributeCipher, ticket: Ticket, holder: Holder) -> str:
-    """Return the signature over a ticket's fields and its holder's credentials and proof."""
+def _is_signed(cipher: AttributeCipher, ticket: Ticket, holder: Holder) -> bool:
+    """Return True if the ticket was signed for this holder's current credentials."""
+    stored = holder.user.password
+    first = ticket.signature[:_SIGNATURE_LENGTH]
+    if second := ticket.signature[_SIGNATURE_LENGTH:]:
+        if not hmac.compare_digest(_sign(cipher, ticket, holder, None), second):
+            return False
+        if passwords.is_slow_hash(stored):
+            return True
+    return hmac.compare_digest(_sign(cipher, ticket, holder, stored), first)
+
+
+def _sign(cipher: AttributeCipher, ticket: Ticket, holder: Holder, password: str | None) -> str:
+    """Return the signature over a ticket's fields, its holder and a stored ``password``."""
     user, token, proof = holder
-    facts = (proof.value, *ticket[:3], user.name, user.driver, user.password)
+    facts = (proof.value, *ticket[:3], user.name, user.driver, password)
     records = (user.stamp, token.serial if token else "")
     # Without records, the signature is that of earlier releases.
     signed_records = records if any(records) else ()

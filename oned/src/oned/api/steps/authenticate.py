@@ -51,8 +51,8 @@ class Authentication:
 
         Return the caller and the database's freshness.
 
-        May wait for the login throttle and for LDAP. An LDAP login may create or update the user's
-        account.
+        May wait for the login throttle, a slow hash and LDAP. An LDAP login may create or update
+        the user's account.
 
         Raises:
             Fault: the call has no session.
@@ -62,17 +62,15 @@ class Authentication:
         database = self._database
         method = request.method
         tables = Tables.LEADING
-        known = None
         try:
+            version = database.table_version(*LOGIN_TABLES)
+            known = self._charge_known_user(request, version)
             if not database.leads(is_confirmed=method.linearizable):
-                version = database.table_version(*LOGIN_TABLES)
-                known = self._charge_known_user(request, version)
                 tables = await self._catch_up(request)
                 if database.table_version(*LOGIN_TABLES) != version:
                     known = None
-            if services.ask_directory or services.authenticator.has_guesses:
-                known = None
-                await self._prepare_check(request)
+            if known is None or services.ask_directory:
+                return await self._check_new_session(request), tables
             return self.check_session(request, known), tables
         except Failure as failure:
             tables.qualify(failure)
@@ -93,8 +91,7 @@ class Authentication:
         try:
             self._charge_known_user(request, self._database.table_version(*LOGIN_TABLES))
             tables = await self._catch_up_for_new_session(request)
-            await self._prepare_check(request)
-            request.envelope.work.payer = Payer.of(self.check_session(request))
+            request.envelope.work.payer = Payer.of(await self._check_new_session(request))
         except Failure as failure:
             tables.qualify(failure)
             raise
@@ -111,23 +108,40 @@ class Authentication:
             Fault: the call has no session.
             Failure: the session is invalid or throttled, or this server cannot check it.
         """
+        session = self._session_of(request)
         services = self._services
-        database = self._database
-        method = request.method
-        session = request.session
-        work = request.envelope.work
-        if session is None:
-            raise Fault(FaultCode.TYPE, f"Parameter 0 of {method.name}, the session, is a string")
-        if database.is_removed:
-            raise transient(REMOVED)
         try:
             # While guesses are slowed down, an answer must not reveal that a session is cached.
             is_checked = known and not services.authenticator.has_guesses
-            caller = known if is_checked else services.caller(session, work.address)
-        except NoUsers as error:
-            raise transient(f"Cannot process request, {error}") from None
-        except TooManyGuesses as error:
-            raise _too_many(error) from None
+            address = request.envelope.work.address
+            caller = known if is_checked else services.caller(session, address)
+        except (NoUsers, TooManyGuesses) as error:
+            raise _unchecked(error) from None
+        return self._conclude(request, caller)
+
+    async def _check_new_session(self, request: Request) -> Caller:
+        """Do what ``check_session`` does, after waiting for the throttle, LDAP or a slow hash."""
+        session = self._session_of(request)
+        try:
+            caller = await self._services.authenticate(session, request.envelope.work.address)
+        except (NoUsers, TooManyGuesses) as error:
+            raise _unchecked(error) from None
+        return self._conclude(request, caller)
+
+    def _session_of(self, request: Request) -> str:
+        """Return the call's session. Refuse if it has none, or this server has left its zone."""
+        if (session := request.session) is None:
+            name = request.method.name
+            raise Fault(FaultCode.TYPE, f"Parameter 0 of {name}, the session, is a string")
+        if self._database.is_removed:
+            raise transient(REMOVED)
+        return session
+
+    def _conclude(self, request: Request, caller: Caller | None) -> Caller:
+        """Log the call, charge it to ``caller`` and return that. Raise ``Failure`` for None."""
+        services = self._services
+        method = request.method
+        work = request.envelope.work
         if services.logs_calls:
             length = services.config.xmlrpc.log_result_length
             parameters = method.loggable(request.parameters, length)
@@ -185,26 +199,11 @@ class Authentication:
             return await self._services.freshness.confirm()
         return Tables.UNASKED if self._database.leads() else Tables.UNCONFIRMED
 
-    async def _prepare_check(self, request: Request) -> None:
-        """Wait for the address's login throttle, then have LDAP verify the session if needed.
 
-        Raises:
-            Failure: there were too many wrong passwords, or the LDAP login cannot be checked.
-        """
-        services = self._services
-        address = request.envelope.work.address
-        if (session := request.session) is None:
-            return
-        try:
-            await services.slow_down(session, address)
-        except TooManyGuesses as error:
-            raise _too_many(error) from None
-        if services.ask_directory:
-            await services.ask_directory(session, address)
-
-
-def _too_many(error: TooManyGuesses) -> Failure:
-    """Convert a throttled login into a transient authentication failure."""
+def _unchecked(error: NoUsers | TooManyGuesses) -> Failure:
+    """Convert the reason why a session was not checked into a transient failure."""
+    if isinstance(error, NoUsers):
+        return transient(f"Cannot process request, {error}")
     return transient(f"{failures.UNAUTHENTICATED} {error}", Code.AUTHENTICATION)
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
@@ -77,6 +78,12 @@ class _WithPassword(Form):
 class Password(_WithPassword):
     NAME = "user-password"
     TITLE = "Change password"
+
+    async def load(self) -> None:
+        """Hash the current password, if one was entered, so that ``call`` can check it."""
+        if current := self.typed.get("CURRENT"):
+            with suppress(TooManyGuesses):  # ``call`` reports this at the field.
+                await self.viewer.verify_password(current)
 
     def fields(self) -> Iterator[Field]:
         """Ask for a new password, and for the current one if users change their own.
