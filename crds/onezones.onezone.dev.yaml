@@ -467,6 +467,13 @@ spec:
                     default: false
                     description: 'With enabled: keep taking HTTP on the same port, while clients move.'
                     type: boolean
+                  hstsMaxAgeSeconds:
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                    description: 'With enabled: send Strict-Transport-Security, so that browsers refuse
+                      plain HTTP to the host name for this long. A change restarts the servers one by
+                      one.'
                   secretRef:
                     description: 'Secret with tls.crt, tls.key and ca.crt that you create and renew. Absent,
                       and without issuerRef: the zone''s own CA issues the certificate.'
@@ -4007,6 +4014,18 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
+              protectCredentials:
+                default: false
+                description: Store passwords as salted Argon2id hashes, and encrypt tokens, second factors
+                  and services' keys with one_key, in the whole federation. No server restarts. Unsetting
+                  it undoes nothing.
+                type: boolean
+              minPasswordLength:
+                maximum: 64
+                minimum: 1
+                type: integer
+                description: Characters that a new password needs; existing ones keep working. A change
+                  restarts the servers one by one.
               tenantNamespaces:
                 description: Other namespaces whose fixtures may use this zone. They must have a loginSecretRef.
                 maxItems: 1024
@@ -4097,6 +4116,7 @@ spec:
                 topologyKey: kubernetes.io/hostname
               updateStrategy:
                 leader: Auto
+              protectCredentials: false
               logLevel: info
               hibernated: false
               paused: false
@@ -4329,6 +4349,18 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
+              credentials:
+                description: How the zone stores credentials.
+                required:
+                - state
+                type: object
+                properties:
+                  state:
+                    description: plain, converting or protected.
+                    type: string
+                  message:
+                    type: string
+                    description: Why that differs from spec.protectCredentials.
               federation:
                 description: The zone's role and lag; absent while it stands alone.
                 required:

@@ -270,6 +270,12 @@ reasons:
   NoStorage:
     means: The backup has no storage.
     do: Set `spec.storage` of the backup, or `spec.backup.storage` of the zone.
+  ProtectionPending:
+    means: The zone is about to protect its credentials, or is converting them.
+    do: 'Wait. If it lasts, see `status.problems`.'
+  ProtectionRefused:
+    means: '`spec.protectCredentials` is set, but the image is too old, the level is held, or the zone is a standby.'
+    do: Follow the message. Other changes are not blocked.
   HandoverAwaited:
     means: '`spec.standby.promote` is `Planned`, and the primary has not handed over.'
     do: 'Run `onezone handover 0` on the primary: see [Keep a standby zone](../how-to/standby.md).'
@@ -514,6 +520,7 @@ events:
   FenceChanged: A server was fenced or unfenced.
   Hibernated: All servers have stopped.
   LeaderElected: Another server leads, or the same one in a new term.
+  ProtectionStarted: The zone has begun to hash and encrypt its credentials.
   LevelHoldChanged: The zone's level is held, or released.
   StandbyPromoted: A standby has taken over its primary's hosts.
   PlacementChanged: The limits on servers in one failure domain have changed, or a server is about to move.

@@ -81,6 +81,8 @@ class Servers(Cluster):
     """The highest supported level by image. Other images support no levels."""
     level: int = 1
     is_level_held: bool = False
+    protection: str = "plain"
+    protection_refusal: str = ""
     zone_id: int = 0
     """100 once the zone has joined a federation."""
     place: ReportedFederation | None = None
@@ -416,6 +418,16 @@ class Servers(Cluster):
         self.kept = {}
         self._end()
 
+    async def protect_credentials(self, address: ApiAddress, session: str) -> None:
+        self._begin("protect the credentials", writes=True)
+        self._check_call(address, session)
+        if self.level < Level.SHARED_FAULTS or self.is_standby:
+            raise ViolationError("a zone was asked to protect its credentials before it can")
+        if self.protection_refusal:
+            raise ZoneRefused(self.protection_refusal)
+        self.protection = "protected"
+        self._end()
+
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         self._begin(f"hold the level: {held}", writes=True)
         self._check_call(address, session)
@@ -575,6 +587,7 @@ class Servers(Cluster):
             configuration_committed=not self._unsettled,
             certificates=self._certificates_of(name),
             level=self._level_of(name),
+            credentials=self.protection if self.level >= Level.SHARED_FAULTS else "",
             fitness=reported(self.overview(name)),
             zone_id=self.zone_id,
             federation=self.place,

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
@@ -29,6 +30,7 @@ from onezone_operator.fixtures.cloud import NOUNS, Cloud, SecretData
 from onezone_operator.fixtures.memos import plan_memo, recall
 from onezone_operator.fixtures.outage import Outage, plan_outage
 from onezone_operator.fixtures.plan import plan
+from onezone_operator.fixtures.salted_hashes import UnverifiedHash, verify
 from onezone_operator.fixtures.status import notice_of_stall
 from onezone_operator.fixtures.steps import Change, Plan, Reason, Setback, UnreadPool, UnreadSecret
 from onezone_operator.kube.events import create_event
@@ -49,7 +51,22 @@ RETRY_SECONDS_MAX = 60
 """The wait before a change is repeated doubles from a second up to this."""
 _RETRY = Backoff(1, RETRY_SECONDS_MAX)
 
+_VERIFIED_MAX = 65_536
+"""Results of password checks that are kept for one zone. The oldest is dropped first."""
+_HASHING = ThreadPoolExecutor(1, thread_name_prefix="hashing")
+"""One thread for all zones, because each check takes 19 MiB."""
+
 log = structlog.get_logger()
+
+
+async def _verify(cloud: Cloud, wanted: UnverifiedHash) -> None:
+    """Check a password outside the event loop, and add the result to ``cloud.verified_hashes``."""
+    results = cloud.verified_hashes
+    results[wanted.key] = await asyncio.wrap_future(
+        _HASHING.submit(verify, wanted.stored, wanted.digest)
+    )
+    if len(results) > _VERIFIED_MAX:
+        del results[next(iter(results))]
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +147,8 @@ class FixtureExecutor:
                     return plan_outage(fixture, Outage(error, is_brief=self.is_brief), now)
             except UnreadSecret as unread:
                 await self._load_secret(zone.cloud, fixture, unread.name, is_fresh=False)
+            except UnverifiedHash as unverified:
+                await _verify(zone.cloud, unverified)
             else:
                 is_ready = any(
                     condition.reason == Reason.IN_SYNC for condition in planned.status.conditions

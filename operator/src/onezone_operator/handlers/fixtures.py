@@ -91,6 +91,7 @@ class FixtureMemory:
     attempts: dict[str, Attempt] = field(default_factory=dict)
     served: dict[str, datetime] = field(default_factory=dict)
     secrets: dict[str, SecretData | None] = field(default_factory=dict, repr=False)
+    verified_hashes: dict[str, bool] = field(default_factory=dict, kw_only=True)
     silent_since: datetime | None = None
     passes: int = 0
     restore: str = ""
@@ -289,6 +290,7 @@ class FixtureReconciler:
         trusted = credentials.authority if zone.api.is_https else None
         address = ApiAddress(addresses[leader.name], host, trusted, leader.zone_id)
         rebuild = json.loads(live_request(zone, observed) or "{}").get("id")
+        memory = self.memories.get((namespace, name))  # A preview has none, and writes nothing.
         cloud = Cloud(
             fixtures,
             self.settings.allowed,
@@ -300,9 +302,9 @@ class FixtureReconciler:
             restored_at=raw["metadata"].get("creationTimestamp") if _is_copy(zone) else None,
             zone_secrets=await list_zone_secrets(self.kube, namespace),
             passwords=await list_passwords(self.kube, namespace),
+            verified_hashes=memory.verified_hashes if memory else {},
         )
         connection = Connection(ZoneObjects(self.zone_api, address, credentials.session), cloud)
-        memory = self.memories.get((namespace, name))  # A preview has none, and writes nothing.
         if memory is not None and unclaimed.is_just_restored(cloud):
             if memory.restore != cloud.history:
                 memory.restore = cloud.history

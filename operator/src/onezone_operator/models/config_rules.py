@@ -34,6 +34,7 @@ _OWNED = {
     **dict.fromkeys(
         ("ONEGATE_ENDPOINT", "ONEGATE_LISTEN_ADDRESS", "ONEGATE_PORT"), "use spec.oneGate"
     ),
+    "MIN_PASSWORD_LENGTH": "use spec.minPasswordLength",
     "OIDC": "use spec.oidc",
     "RAFT/AUTO_TRANSFER": "use spec.raft.autoTransfer",
     "RAFT/BROADCAST_TIMEOUT_MS": "use spec.raft.heartbeatMs",

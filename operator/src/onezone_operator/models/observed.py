@@ -227,6 +227,8 @@ class ServerReport:
     """The whole zone's standing problems; None from 0.5 and earlier."""
     backup: BackupReport | None = field(default=None, kw_only=True)
     """None from 0.5 and earlier, and from a server that does not serve."""
+    credentials: str = field(default="", kw_only=True)
+    """"plain", "converting" or "protected"; empty if it is too old, or does not serve."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -210,6 +210,14 @@ class OneZoneSpec(Model):
     immutable.
     """
 
+    protect_credentials: bool = False
+    """Store passwords as salted Argon2id hashes, and encrypt tokens, second factors and services'
+    keys with one_key, in the whole federation. No server restarts. Unsetting it undoes nothing."""
+
+    min_password_length: Annotated[int, Field(ge=1, le=64)] | None = None
+    """Characters that a new password needs; existing ones keep working. A change restarts the
+    servers one by one."""
+
     tenant_namespaces: Annotated[
         list[NamespaceName],
         Field(max_length=1024, json_schema_extra={"x-kubernetes-list-type": "set"}),

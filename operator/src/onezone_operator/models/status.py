@@ -118,6 +118,15 @@ class LevelStatus(Model):
     """Servers that do not support the latest level, because they run an older version."""
 
 
+class CredentialsStatus(Model):
+    """How the zone stores credentials."""
+
+    state: str
+    """plain, converting or protected."""
+    message: str | None = None
+    """Why that differs from spec.protectCredentials."""
+
+
 class PastStep(Model):
     """A step that the operator took."""
 
@@ -191,6 +200,8 @@ class OneZoneStatus(Model):
     """The last twenty steps that changed something, the latest last."""
     level: LevelStatus | None = None
     """The zone's level; absent while the leader does not support levels."""
+    credentials: CredentialsStatus | None = None
+    """How the zone stores credentials."""
     federation: FederationStatus | None = None
     """The zone's role and lag; absent while it stands alone."""
     used_token: Annotated[str | None, Field(max_length=64)] = None

@@ -85,6 +85,10 @@ class Tls(Model):
     allow_http: bool = False
     """With enabled: keep taking HTTP on the same port, while clients move."""
 
+    hsts_max_age_seconds: Annotated[int, Field(ge=0, le=2**31 - 1)] | None = None
+    """With enabled: send Strict-Transport-Security, so that browsers refuse plain HTTP to the host
+    name for this long. A change restarts the servers one by one."""
+
     secret_ref: SecretReference | None = None
     """Secret with tls.crt, tls.key and ca.crt that you create and renew. Absent, and without
     issuerRef: the zone's own CA issues the certificate."""

@@ -32,6 +32,7 @@ from onezone_operator.models.observed import (
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.plan import plan
+from onezone_operator.reconcile.protection import ProtectCredentials
 from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
@@ -280,6 +281,14 @@ def _(step: HoldLevel, world: _World) -> ObservedZone:
     assert leader.level is not None
     report = replace(leader, level=replace(leader.level, is_held=step.is_held))
     return replace(world.observed, reports={**world.observed.reports, step.leader: report})
+
+
+@_after.register
+def _(_step: ProtectCredentials, world: _World) -> ObservedZone:
+    """Return the facts in which all servers report protected credentials."""
+    reports = world.observed.reports
+    protected = {name: replace(report, credentials="protected") for name, report in reports.items()}
+    return replace(world.observed, reports=protected)
 
 
 @_after.register

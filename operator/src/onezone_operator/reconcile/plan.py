@@ -70,6 +70,7 @@ from onezone_operator.reconcile.objects.drift import plan_drift
 from onezone_operator.reconcile.objects.foreign import plan_foreign
 from onezone_operator.reconcile.objects.patches import plan_labels, plan_second_route
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
+from onezone_operator.reconcile.protection import plan_protection
 from onezone_operator.reconcile.protocols import choose_stage, plan_zone_endpoint
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
 from onezone_operator.reconcile.refusals import (
@@ -153,6 +154,9 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     step = explain_refusals(zone, observed, _plan_staged(zone, observed, now), now)
     if isinstance(step, Nothing) and stage.wait is not None and not zone.spec.hibernated:
         return stage.wait
+    if isinstance(step, Nothing) or step.awaited == "ServerFenced":
+        diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
+        step = plan_protection(zone, diagnosis) or step
     return explain_lost_node(zone, observed, step, now)
 
 

@@ -105,6 +105,7 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_api_tls(zone)}\
 {_onegate(zone)}\
 {_proxies(zone)}\
+{_password_length(zone)}\
 {render_oidc(zone)}\
 {render_cloud_metrics(zone)}\
 {_retention(zone)}\
@@ -139,6 +140,12 @@ def _proxies(zone: OneZone) -> str:
     """Return the TRUSTED_PROXIES line, or "" without ``spec.trustedProxies``."""
     networks = " ".join(zone.spec.trusted_proxies)
     return f'TRUSTED_PROXIES = "{networks}"\n' if networks else ""
+
+
+def _password_length(zone: OneZone) -> str:
+    """Return the MIN_PASSWORD_LENGTH line, or "" without ``spec.minPasswordLength``."""
+    length = zone.spec.min_password_length
+    return f"MIN_PASSWORD_LENGTH = {length}\n" if length else ""
 
 
 def _audit(zone: OneZone) -> str:
@@ -179,6 +186,8 @@ def _api_tls(zone: OneZone) -> str:
     items = [f'{item} = "{naming.TLS_DIRECTORY}/{name}"' for item, name in names.items()]
     if zone.api.protocols == "Both":
         items.append(_ALLOW_HTTP)
+    if seconds := zone.spec.tls.hsts_max_age_seconds:
+        items.append(f"HSTS_MAX_AGE = {seconds}")
     return f"API_TLS = [ {', '.join(items)} ]\n"
 
 

@@ -145,6 +145,7 @@ def parse_report(data: Any) -> ServerReport:
             takeover=_typed(data.get("takeover", ""), str)[:_TEXT_MAX],
             problems=None if data.get("problems") is None else _parse_problems(data["problems"]),
             backup=_parse_backup(data["backup"]) if data.get("backup") else None,
+            credentials=_text(data.get("credentials") or ""),
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error

@@ -65,6 +65,7 @@ STALLING = frozenset(
         "ObjectsContested",
         "OlderStorageClass",
         "PodRefused",
+        "ProtectionRefused",
         "RecoveryKeyMissing",
         "ServerAdminPasswordUnknown",
         "ShrinkRefused",

@@ -27,6 +27,7 @@ from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import certificate_ends
 from onezone_operator.reconcile.objects.companions import build_companions_status
 from onezone_operator.reconcile.objects.console import build_console_status
+from onezone_operator.reconcile.protection import build_credentials_status
 from onezone_operator.reconcile.protocols import choose_stage
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, Health, diagnose
 from onezone_operator.reconcile.reporting.conditions import judge
@@ -84,6 +85,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         if not isinstance(step, Rest)
         else zone.status.history,
         level=build_level_status(observed, diagnosis),
+        credentials=build_credentials_status(zone, diagnosis),
         federation=build_federation_status(zone, diagnosis),
         used_token=used_token(zone, observed, diagnosis),
         backup=build_backup_status(zone, observed, now),
