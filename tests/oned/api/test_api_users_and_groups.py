@@ -56,7 +56,7 @@ async def test_allocate_into_groups(one):
         ("a:b", "x", "Invalid NAME, char ':' is not allowed."),
         ("", "x", "Invalid NAME, it cannot be empty."),
         ("alice", "", "Invalid password, it cannot be empty."),
-        ("alice", "a b", "Invalid password, character ' ' is not allowed."),
+        ("alice", " ab", "Invalid password, it cannot begin or end with a space."),
     ],
 )
 async def test_allocate_refuses_bad_names_and_passwords(one, database, name, password, text):

@@ -166,7 +166,7 @@ async def test_only_reads_that_show_a_secret_are_recorded(trail):
     plain = await trail.call("vm.allocate", VM, True)
     sealed = await trail.call("vm.allocate", f"{VM} CONTEXT=[PASSWORD=hidden]", True)
     await trail.call("user.login", "ann", "", 60, -1, who=ANN)
-    for call in (("vm.info", plain, True), ("vm.info", sealed), ("user.info", 3), ("acl.info",)):
+    for call in (("vm.info", plain, True), ("vm.info", sealed), ("user.info", 0), ("acl.info",)):
         await trail.call(*call)
     await trail.call("user.info", -1, who=ANN)
     assert await trail.read(after="5") == []

@@ -99,7 +99,7 @@ async def test_notes_wait_for_a_leader_up_to_a_limit(trail, database, logged, mo
     monkeypatch.setattr(audit, "WAITING_MAX", 3)
     database.error = NotLeader("no majority")
     for _ in range(5):
-        await trail.call("serveradmin.info")
+        await trail.call("zone.bodies", "user", 0, 9)
     with pytest.raises(NotLeader):
         await trail.auditor.store_notes()
     assert len(logged()) == 5

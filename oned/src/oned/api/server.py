@@ -31,7 +31,7 @@ from oned.api.simple_http import SimpleConnection
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.model.calls.registry import Registry
-from oned.net.http import continuing
+from oned.net.http import HstsRequest, continuing
 from oned.net.listener import Listener
 from oned.net.tls import Certificates
 from oned.node.call_channel import CallChannel
@@ -179,6 +179,7 @@ class ApiServer:
             most_by_address=limits.max_conn_per_address,
             context=None if self.certificates is None else self.certificates.server,
             allows_plain=tls is not None and tls.allows_http,
+            hsts_seconds=tls.hsts_seconds if tls else 0,
             on_cleartext=self.on_cleartext,
             rejected=self._rejected,
             until_due=self._turns.until_due,
@@ -277,4 +278,4 @@ class ApiServer:
 
 def _request(message: Any, payload: Any, protocol: Any, writer: Any, task: Any) -> web.BaseRequest:
     """Build aiohttp's request object. This is the HTTP server's request factory."""
-    return web.BaseRequest(message, payload, protocol, writer, task, task.get_loop())
+    return HstsRequest(message, payload, protocol, writer, task, task.get_loop())

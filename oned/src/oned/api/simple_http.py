@@ -227,7 +227,7 @@ class SimpleConnection(asyncio.Protocol):
         except Exception:  # noqa: BLE001  # the root of a request
             _log.exception("a request failed unexpectedly")
             if not self._is_streaming:
-                self._write(_FAILED)
+                self._write(self.handler.with_hsts(_FAILED))
             self.stays_open = False
         if not self.stays_open:
             self.close()
@@ -247,12 +247,13 @@ class SimpleConnection(asyncio.Protocol):
 
     def respond(self, answer: bytes) -> None:
         """Send the XML ``answer`` as a complete HTTP response, without waiting for the client."""
-        self._write(whole(answer, stays_open=self.stays_open))
+        self._write(self.handler.with_hsts(whole(answer, stays_open=self.stays_open)))
 
     async def prepare(self) -> None:
         """Send the headers of a chunked response."""
         self._is_streaming = True
-        await self._send(head(b"Transfer-Encoding: chunked", stays_open=self.stays_open))
+        start = head(b"Transfer-Encoding: chunked", stays_open=self.stays_open)
+        await self._send(self.handler.with_hsts(start))
 
     async def write(self, piece: bytes) -> None:
         """Send one chunk of a chunked response, and wait while the client is not reading.

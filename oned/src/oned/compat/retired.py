@@ -22,6 +22,8 @@ from oned.cli.declare.program import Column
 from oned.cli.toolkit.tables import Table
 from oned.model.access import rules
 from oned.model.access.acl import Rule
+from oned.model.access.callers import Caller
+from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
@@ -250,6 +252,11 @@ def publish(draft: Draft, app: App, market: Marketplace) -> None:
     app.size = image.size
     app.format = image.format
     files.order_copy(draft, app, market, image)
+
+
+def shows_tokens_of_another(caller: Caller, oid: int, body: str) -> bool:
+    """Return True if showing this body reveals another user's login tokens to the caller."""
+    return caller.is_admin and oid != caller.uid and bool(User.parse(body).tokens)
 
 
 async def can_create() -> bool:

@@ -224,6 +224,7 @@ class ApiTlsSettings:
         authority: PEM file of the CAs of the other servers' certificates; those of the system when
             None.
         allows_http: the port serves plain HTTP as well, while a zone changes its protocol.
+        hsts_seconds: how long browsers are told to use only HTTPS; 0 sends no such header.
     """
 
     certificate: Path = per_server(
@@ -232,6 +233,7 @@ class ApiTlsSettings:
     key: Path = per_server(single("KEY", kinds.Directory(), Path("/etc/one/tls/tls.key")))
     authority: Path | None = per_server(single("CA", kinds.OptionalPath(), None))
     allows_http: bool = lenient("ALLOW_HTTP", types.BOOLEAN, False)
+    hsts_seconds: int = lenient("HSTS_MAX_AGE", types.Integer(0), 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -417,6 +419,7 @@ class Config:
     audit: AuditSettings = section("AUDIT", AuditSettings)
     oidc: OidcSettings = section("OIDC", OidcSettings)
     cloud_metrics: CloudMetricsSettings = section("CLOUD_METRICS", CloudMetricsSettings)
+    min_password_length: int = lenient("MIN_PASSWORD_LENGTH", types.Integer(1, 64), 1)
 
     @property
     def api_scheme(self) -> str:

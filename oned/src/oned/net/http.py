@@ -15,6 +15,7 @@ HEAD_MAX = 32 * 1024
 QUEUED_MAX = 2
 """A connection is not read while so many requests wait behind the current one."""
 
+_HSTS = "Strict-Transport-Security"
 _TOO_LARGE = (
     b"HTTP/1.1 431 Request Header Fields Too Large\r\nContent-Length: 0\r\nX-One-Not-Run: 1\r\n"
     b"X-One-Failure: refused\r\nConnection: close\r\n\r\n"
@@ -48,17 +49,27 @@ class Handler(web.RequestHandler):
     """A connection that holds little memory, and answers a client that has stopped sending.
 
     aiohttp has no settings for either, so this uses its internals.
+
+    Attributes:
+        hsts: the value of Strict-Transport-Security in this connection's responses; "" for none.
     """
 
-    __slots__ = ("_body", "_has_ended", "_head_bytes", "_responses")
+    __slots__ = ("_body", "_has_ended", "_head_bytes", "_responses", "hsts")
 
-    def __init__(self, server: web.Server) -> None:
+    def __init__(self, server: web.Server, hsts_seconds: int = 0) -> None:
         super().__init__(server, loop=asyncio.get_running_loop(), **server._kwargs)  # noqa: SLF001
         self._max_msg_queue_size = QUEUED_MAX
         self._msg_queue_resume_size = QUEUED_MAX - 1
         self._body: StreamReader | None = None
         self._head_bytes = self._responses = 0
         self._has_ended = False
+        self.hsts = f"max-age={hsts_seconds}" if hsts_seconds else ""
+
+    def with_hsts(self, response: bytes) -> bytes:
+        """Return an encoded HTTP response with this connection's HSTS header, if it has one."""
+        if not self.hsts:
+            return response
+        return response.replace(b"\r\n", f"\r\n{_HSTS}: {self.hsts}\r\n".encode(), 1)
 
     def _is_between_requests(self) -> bool:
         """Return True if no request body is incomplete, and the protocol was not upgraded."""
@@ -80,7 +91,7 @@ class Handler(web.RequestHandler):
             longest = self._head_bytes = self._head_bytes + (len(data) if is_head else 0)
         if longest > HEAD_MAX and self.transport is not None:
             if self._responses == before:  # Otherwise it would pass for an earlier one's answer.
-                self.transport.write(_TOO_LARGE)
+                self.transport.write(self.with_hsts(_TOO_LARGE))
             self._messages.clear()
             self.force_close()
 
@@ -105,6 +116,15 @@ class Handler(web.RequestHandler):
             self._responses += 1
             if self._has_ended and self._responses == self._request_count:
                 self.close()
+
+
+class HstsRequest(web.BaseRequest):
+    """A request whose response gets the HSTS header of its connection, if that has one."""
+
+    async def _prepare_hook(self, response: web.StreamResponse) -> None:
+        """Add the header. aiohttp calls this for every response, also for streams and errors."""
+        if isinstance(self.protocol, Handler) and self.protocol.hsts:
+            response.headers[_HSTS] = self.protocol.hsts
 
 
 def _size(message: object) -> int:

@@ -91,6 +91,7 @@ class Listener:
         most_by_address: the limit per client address.
         context: enables TLS.
         allows_plain: serve connections without TLS as well.
+        hsts_seconds: the max-age of Strict-Transport-Security over TLS; 0 for no such header.
         on_cleartext: called with the sender of each request without TLS from another machine.
         rejected: see ``Rejected``.
         until_due: awaited with the client's address before the handshake, to throttle it.
@@ -110,6 +111,7 @@ class Listener:
         most_by_address: int,
         context: ssl.SSLContext | None = None,
         allows_plain: bool = False,
+        hsts_seconds: int = 0,
         on_cleartext: Callable[[Hashable], None] | None = None,
         rejected: Rejected | None = None,
         until_due: Callable[[Hashable], Awaitable[None]] | None = None,
@@ -124,6 +126,7 @@ class Listener:
         self._most_by_address = min(most, most_by_address)
         self._context = context
         self._allows_plain = allows_plain
+        self._hsts_seconds = hsts_seconds
         self._on_cleartext = on_cleartext
         self._rejected = rejected
         self._until_due = until_due
@@ -375,7 +378,7 @@ class Listener:
             That is the handler, wrapped by the listener's ``front`` callback if there is one.
             """
             nonlocal handler
-            handler = Handler(self._server)
+            handler = Handler(self._server, self._hsts_seconds if context else 0)
             self._by_protocol[handler] = connection
             return handler if self._front is None else self._front(handler)
 

@@ -12,7 +12,7 @@ Nothing is recorded while auditing is disabled, and notes are subject to rate li
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -27,6 +27,7 @@ from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
 from oned.model.audit import describing, records
 from oned.model.audit.rates import Rates, Source
+from oned.model.audit.reads import RecordedReads
 from oned.model.audit.records import NOBODY, RECORDS, Record
 from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.failures import Code, Failure, FailureKind
@@ -65,6 +66,7 @@ class Audit:
         self.is_enabled = is_enabled
         self.waiting: deque[Record] = deque()
         self._rates = Rates()
+        self._reads = RecordedReads()
         self._unstored = 0
 
     def add(
@@ -153,16 +155,40 @@ class Audit:
 
     def note(
         self, caller: Caller, method: Method, arguments: Sequence[Any] = (), *, error: str = ""
-    ) -> None:
-        """Record a call that changed no table, such as the read of a secret.
+    ) -> bool:
+        """Record a call that changed no table, such as the read of a secret, and return True.
 
-        Beyond the caller's rate limit, it is only counted. Does nothing if auditing is off.
+        Return False if auditing is off, or if the call exceeds a rate limit and is only counted.
         """
         # Each of an administrator's methods has its own rate limit, so that many reads of one kind
         # cannot hide a read of another.
         kind = "refusals" if error else method.name if caller.is_admin else "other calls"
-        if self._admits(Source(kind, caller.uid, caller.gid, caller.uname)):
+        if is_admitted := self._admits(Source(kind, caller.uid, caller.gid, caller.uname)):
             self._keep(caller, method, arguments, error)
+        return is_admitted
+
+    def read_recorder(
+        self, caller: Caller, method: Method, arguments: Sequence[Any]
+    ) -> Callable[..., None]:
+        """Return the function for a read's ``Call.reveal``, which creates at most one note."""
+        is_recorded = is_counted = False
+
+        def reveal(credentials: Hashable = None) -> None:
+            """Record that the read shows a secret, unless it repeats a read of ``credentials``.
+
+            New ``credentials`` are exempt from the rate limit, so no other reads can hide them.
+            """
+            nonlocal is_recorded, is_counted
+            if credentials is None:
+                if not (is_recorded or is_counted):
+                    is_counted = True
+                    is_recorded = self.note(caller, method, arguments)
+            elif self._reads.add(caller, method.name, credentials, self._sources.now()):
+                if self.is_enabled and not is_recorded:
+                    is_recorded = True
+                    self._keep(caller, method, arguments, "")
+
+        return reveal
 
     def count_omitted(self) -> None:
         """Create notes that state how many other notes were left out.

@@ -88,16 +88,7 @@ class Execution:
         reveals secrets.
         """
         method = request.method
-        is_recorded = False
-
-        def reveal() -> None:
-            """Record in the audit trail, at most once, that this read reveals secrets."""
-            nonlocal is_recorded
-            if not is_recorded:
-                is_recorded = True
-                self._services.audit.note(call.author, method, arguments)
-
-        call.reveal = reveal
+        call.reveal = self._services.audit.read_recorder(call.author, method, arguments)
 
         def read() -> Any:
             """Run the handler and return its answer, with a list as a string or a stream."""

@@ -28,6 +28,7 @@ class Caller:
         service: the account that acts for the user, such as serveradmin.
         gets_tokens: False for a provider's user with a login token or a service's session, who
             could otherwise keep access forever without the provider.
+        token_expires: when the session's login token expires; -1 if never, or if there is none.
     """
 
     uid: int
@@ -44,6 +45,7 @@ class Caller:
     via: str = field(default="api", compare=False)
     service: str = field(default="", compare=False)
     gets_tokens: bool = True
+    token_expires: int = -1
 
     @property
     def egid(self) -> int:

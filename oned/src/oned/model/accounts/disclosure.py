@@ -3,15 +3,16 @@
 PASSWORD is the key of a service's tokens, and allows offline guessing; a login token is as good as
 the password; TOKEN_PASSWORD signs the tokens of a user's virtual machines. The oneadmin group may
 read these. Clients expect the elements PASSWORD and TOKEN, so they stay, but empty. A user's second
-factor is hidden even from the oneadmin group.
+factor is hidden even from the oneadmin group. A session from a token sees only the start of its
+user's longer-lived tokens.
 """
 
 from __future__ import annotations
 
 from oned.model.access.callers import Caller
 from oned.model.accounts.second_factors import SUNSTONE_SECRETS, SUNSTONE_VECTORS
-from oned.model.accounts.users import KIND
-from oned.model.pools import xml
+from oned.model.accounts.users import KIND, NEVER, User
+from oned.model.pools import markup, xml
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.template import Template, Vector
 
@@ -19,12 +20,18 @@ TOKEN_PASSWORD = "TOKEN_PASSWORD"  # noqa: S105  # the name of an attribute
 
 _PASSWORD = BodyFields(KIND, "PASSWORD")
 _TOKENS = BodyPath(KIND, "LOGIN_TOKEN/TOKEN")
+_LOGIN = BodyFields(KIND, "PASSWORD", "AUTH_DRIVER")
+_LOGIN_TOKENS = BodyPath(KIND, "LOGIN_TOKEN")
+_TOKEN = BodyPath(None, "TOKEN")
+_EXPIRY = BodyPath(None, "EXPIRATION_TIME")
 _SIGNING = BodyPath(KIND, f"TEMPLATE/{TOKEN_PASSWORD}")
 _RECORDS = [BodyPath(KIND, it) for it in ("LOGIN_TOKEN/SERIAL", "STAMP", "DENIED", "SECOND_FACTOR")]
 _SUNSTONE = {
     it: BodyPath(KIND, f"TEMPLATE/{'|'.join(SUNSTONE_VECTORS)}/{it}") for it in SUNSTONE_SECRETS
 }
 _MASK = "****"
+_SHOWN_LENGTH = 7
+_LONG_TOKEN_LENGTH = 32
 
 
 def without_records(body: str) -> str:
@@ -58,6 +65,8 @@ def shown(caller: Caller, oid: int, body: str) -> str:
     body = without_records(body)
     if oid != caller.uid or caller.restricted:  # Sunstone reads them with the user's own session.
         body = without_factors(body)
+    if oid == caller.uid and caller.token_expires != NEVER:
+        body = _without_later_tokens(body, caller.token_expires)
     if caller.is_admin:
         return body
     body = _PASSWORD.replace(body, f"<PASSWORD>{xml.cdata('')}</PASSWORD>")
@@ -69,9 +78,43 @@ def shown(caller: Caller, oid: int, body: str) -> str:
     return _SIGNING.rewrite(body, "")
 
 
-def shows_tokens_of_another(caller: Caller, oid: int, body: str) -> bool:
-    """Return True if showing this body reveals another user's login tokens to the caller."""
-    return caller.is_admin and oid != caller.uid and any(_TOKENS.texts(body))
+def abbreviated(token: str) -> str:
+    """Return the form of a token that suffices to delete it, but not to log in.
+
+    That is its start and a mask, or "" for a token that is too short to show a part of it.
+    """
+    return token[:_SHOWN_LENGTH] + _MASK if len(token) >= _LONG_TOKEN_LENGTH else ""
+
+
+def full_token(user: User, text: str) -> str:
+    """Return the one token of ``user`` that ``text`` abbreviates, or else ``text`` itself."""
+    matches = [it.token for it in user.tokens if text and text in (it.token, abbreviated(it.token))]
+    return matches[0] if len(matches) == 1 else text
+
+
+def _without_later_tokens(body: str, expires: int) -> str:
+    """Return a user's XML with the tokens abbreviated that are valid beyond ``expires``."""
+    replacements = []
+    for start, _, _, end in _LOGIN_TOKENS.spans(body):
+        element = body[start:end]
+        if (expiry := _EXPIRY.number(element)) == NEVER or expiry > expires:
+            text = xml.escape(abbreviated(_TOKEN.text(element)))
+            replacements.append((start, end, _TOKEN.replace(element, f"<TOKEN>{text}</TOKEN>")))
+    return markup.spliced(body, replacements)
+
+
+def audited_credentials(caller: Caller, oid: int, body: str) -> tuple[object, ...]:
+    """Return the ID and secrets of user ``oid``, if showing them to the caller needs a record.
+
+    Otherwise return (). Only administrators see another user's secrets. A service's key counts
+    even in the caller's own account, because it acts as any user.
+    """
+    if not caller.is_admin:
+        return ()
+    password, driver = _LOGIN.read(body)
+    if oid == caller.uid and driver != "server_cipher":
+        return ()
+    return oid, password, _SIGNING.text(body), *_TOKENS.texts(body)
 
 
 def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:

@@ -5,6 +5,7 @@ login. ``oned.transactions.audit`` creates both. Begin reading at ``records``.
 
 records     how a record is stored and shown
 describing  builds the record of a call, without its secrets
+reads       remembers the recorded reads of credentials
 rates       limits the rate of notes
 shares      decides whose records are deleted when the trail is full
 histories   keeps the IDs of records unique after a restore

@@ -62,7 +62,7 @@ class AuditEvent(NamedTuple):
     error: str = ""
 
 
-def _unrecorded() -> None:
+def _unrecorded(_credentials: Hashable = None) -> None:
     """Do nothing. This is the default for ``Call.reveal``, which audits the read of a secret."""
 
 
@@ -178,6 +178,7 @@ class Call:
         charges: set by a dry run, to collect what the call adds to quotas, even if they refuse it.
         audit_event: set by a decision that acts for someone other than its caller.
         reveal: call it when a read shows a secret, so that the audit trail records the read.
+            Pass a user's credentials, if it shows those: repeated reads then share a record.
     """
 
     __slots__ = (
@@ -220,7 +221,7 @@ class Call:
         self._membership = member
         self.replicates = False
         self.audit_event: AuditEvent | None = None
-        self.reveal: Callable[[], None] = _unrecorded
+        self.reveal: Callable[..., None] = _unrecorded
         self.method = method
         self.caller = self.author = caller
         self.reader = facts

@@ -7,7 +7,7 @@ PASSWORD_LENGTH_MAX = 4096
 """The limit of a session string: nobody could log in with a longer password."""
 
 _FORBIDDEN = frozenset("&|:\\\";/'#{}$<>\t\n\v\f\r")
-_FORBIDDEN_IN_PASSWORD = frozenset(" \t\n\v\f\r")
+_FORBIDDEN_IN_PASSWORD = frozenset("\t\n\v\f\r")
 
 
 class Flaw(str):
@@ -53,15 +53,20 @@ def check_length(name: str) -> Flaw | None:
     return None
 
 
-def check_password(password: str) -> str | None:
-    """Return an error message if the password is empty, too long or contains ASCII whitespace.
+def check_password(password: str, minimum: int = 1) -> str | None:
+    """Return an error message if the password has the wrong length, or forbidden whitespace.
 
-    Return None for a valid password. The message never quotes the password.
+    Return None for a valid password. The message never quotes the password. Inner spaces are the
+    only ASCII whitespace allowed, because clients strip the line that they read from one_auth.
     """
     if not password:
         return "Invalid password, it cannot be empty"
     if len(password) > PASSWORD_LENGTH_MAX:
         return f"Invalid password, max length is {PASSWORD_LENGTH_MAX} chars"
+    if len(password) < minimum:
+        return f"Invalid password, min length is {minimum} chars"
+    if password != password.strip(" "):
+        return "Invalid password, it cannot begin or end with a space"
     for character in password:
         if character in _FORBIDDEN_IN_PASSWORD:
             return f"Invalid password, character '{character}' is not allowed"

@@ -7,7 +7,7 @@ limits the tokens that users of LDAP and OpenID Connect can create.
 from __future__ import annotations
 
 from oned.model.access.permissions import Right
-from oned.model.accounts import denials, second_factors, users
+from oned.model.accounts import denials, disclosure, second_factors, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
@@ -69,11 +69,24 @@ def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepare
 def _subject(user: User, token: str) -> str:
     """Return the string that names ``token`` in a revocation, or all tokens if ``token`` is empty.
 
-    Refuses a token that the user does not have.
+    Refuses a token that the user does not have. It may be abbreviated, as ``info`` shows it.
     """
+    token = disclosure.full_token(user, token)
     if token and all(it.token != token for it in user.tokens):
         raise wrong_parameter("Could not find token", attribute="TOKEN")
     return denials.of_token(token) if token else denials.ALL_TOKENS
+
+
+def _token_fault(call: Call, user: User, token: str) -> str | None:
+    """Return why the text that a caller has chosen cannot be a token of ``user``, or None."""
+    if len(token) > _LENGTH_MAX:
+        return f"A token has {_LENGTH_MAX} characters at most"
+    if disclosure.full_token(user, token) != token:
+        return "An abbreviated token can only be deleted"
+    minimum = call.config.min_password_length
+    if len(token) < minimum and all(known.token != token for known in user.tokens):
+        return f"A token needs {minimum} characters at least, as a password does"
+    return None
 
 
 def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
@@ -93,8 +106,8 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
             raise wrong_parameter("EGID is not in user group list", attribute="EGID")
     if egid == users.NO_EGID and user.groups != caller.groups:
         raise wrong_parameter("Cannot create a full token with a specific group token")
-    if len(token) > _LENGTH_MAX:
-        raise wrong_parameter(f"A token has {_LENGTH_MAX} characters at most", attribute="TOKEN")
+    if token and (fault := _token_fault(call, user, token)):
+        raise wrong_parameter(fault, attribute="TOKEN")
     token = token or call.fresh
     now = call.now + round(call.clock_offsets().expiry)
     expires = users.NEVER if period == users.NEVER else now + period

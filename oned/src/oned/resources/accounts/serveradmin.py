@@ -38,7 +38,7 @@ def _info(call: Call) -> str:
     user = users.by_name(call.reader, services.NAME)
     if user is None:
         raise action_error(f"The zone has no user {services.NAME}")
-    call.reveal()
+    call.reveal(user.password)
     return (
         f"<SERVERADMIN><PASSWORD_SHA256>{xml.cdata(user.password)}</PASSWORD_SHA256>"
         f"<PASSWORD>{xml.cdata(services.password(call.reader))}</PASSWORD></SERVERADMIN>"

@@ -58,10 +58,10 @@ def _leave_groups(draft: Draft, user: User) -> None:
 def _readable(call: Call, oid: int, body: str) -> str:
     """Return a user's XML as the caller may see it, with this zone's revocations applied.
 
-    The read is audited if it shows another user's tokens.
+    The read is audited if it shows another user's credentials.
     """
-    if disclosure.shows_tokens_of_another(call.caller, oid, body):
-        call.reveal()
+    if credentials := disclosure.audited_credentials(call.caller, oid, body):
+        call.reveal(credentials)
     return disclosure.shown(call.caller, oid, denials.body_with(call.reader, oid, body))
 
 
@@ -142,7 +142,7 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
     _check_driver(call, driver)
     if driver == LDAP_DRIVER:  # the directory has the password
         password = password or "-"
-    if fault := names.check_password(password):
+    if fault := _password_fault(call, driver, password):
         raise internal_error(f"{fault}.", attribute="PASSWORD")
     if flaw := names.check_name(name, also_forbidden=" "):
         raise internal_error(f"{flaw}.", attribute="NAME", reason=flaw.reason)
@@ -199,14 +199,26 @@ def _passwd(call: Call, oid: int, password: str) -> int:
     user = call.load_authorized(User, oid, Right.MANAGE)
     if user.driver not in PASSWORD_CHANGE and not call.caller.is_admin:
         raise action_error(f"Password for driver {user.driver} cannot be changed.")
-    _set_password(user, password)
+    _set_password(call, user, password)
     save(call, user)
     return oid
 
 
-def _set_password(user: User, password: str) -> None:
+def _password_fault(call: Call, driver: str, password: str) -> str | None:
+    """Return why a new password is invalid for this driver, or None.
+
+    Other drivers than ``core`` store a key or an identity, which has no spaces and no minimum.
+    """
+    if driver == CORE_DRIVER:
+        return names.check_password(password, call.config.min_password_length)
+    if " " in password:
+        return "Invalid password, character ' ' is not allowed"
+    return names.check_password(password)
+
+
+def _set_password(call: Call, user: User, password: str) -> None:
     """Validate a password, and set it in ``user``, which is not saved here."""
-    fault = names.check_password(password)
+    fault = _password_fault(call, user.driver, password)
     if fault:
         raise action_error(fault, attribute="PASSWORD")
     user.set_password(password)
@@ -219,7 +231,7 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
     _check_driver(call, user.driver)
     _note_login(user)
     if password:
-        _set_password(user, password)
+        _set_password(call, user, password)
     save(call, user)
     return oid
 

@@ -31,6 +31,8 @@ SELF = -1
 NO_EGID = -1
 NEVER = -1
 TOKEN_SECONDS = 36_000
+_MASK = "****"
+"""Ends a token that the server has abbreviated, because it outlasts the session's own."""
 
 
 def _as(session: Session, username: str | None, *, from_pipe: bool) -> Session:
@@ -156,7 +158,13 @@ def token_set(
         raise CommandError("No valid tokens found.")
     if token and len(matches) > 1:
         raise CommandError(f"More than one token starting with '{token}' found.")
-    chosen = max(matches, key=_expiration)
+    readable = [entry for entry in matches if not _is_hidden(entry)]
+    if not readable:
+        raise CommandError(
+            "Your token may not read that one. Log in with the password: oneuser token-set"
+            f" {user.findtext('NAME')} ..."
+        )
+    chosen = max(readable, key=_expiration)
     path, content = _file_of(user, chosen)
     _write(path, content)
     echo(f"export ONE_AUTH={shlex.quote(str(path))}; export ONE_EGID={chosen.findtext('EGID')}")
@@ -205,12 +213,22 @@ def token_delete_all(session: Session, username: str) -> None:
 
 
 def _tokens(user: _Element, hint: str) -> list[_Element]:
-    """Return the user's LOGIN_TOKEN elements whose token starts with ``hint``."""
+    """Return the user's LOGIN_TOKEN elements whose token starts with ``hint``.
+
+    Of an abbreviated token, only the visible start is compared.
+    """
     return [
         token
         for token in user.iterfind("LOGIN_TOKEN")
-        if (token.findtext("TOKEN") or "").startswith(hint)
+        if (text := token.findtext("TOKEN") or "").startswith(hint)
+        or (text.endswith(_MASK) and hint.startswith(text.removesuffix(_MASK)))
     ]
+
+
+def _is_hidden(token: _Element) -> bool:
+    """Return True if the server has left out the token's text, or abbreviated it."""
+    text = token.findtext("TOKEN")
+    return not text or text.endswith(_MASK)
 
 
 def _expiration(token: _Element) -> float:
