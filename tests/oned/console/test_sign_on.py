@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import base64
 import json
 import time
 import xmlrpc.client
@@ -10,6 +11,7 @@ from dataclasses import replace
 
 import pytest
 from aiohttp import web
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from joserfc import jwt
 from joserfc.jwk import ECKey, OctKey
 from structlog.testing import capture_logs
@@ -297,6 +299,22 @@ async def test_a_provider_without_groups_leaves_local_groups_alone(log_in, user,
     await one("user.chgrp", user().oid, OPS)
     await one("user.addgroup", user().oid, 0)
     assert (await log_in(), user().groups) == ("carol", {0, OPS})
+
+
+async def test_a_services_session_gets_no_token_and_ends_with_a_suspension(carol, log_in, user):
+    await log_in()
+    key = user("serveradmin").password[:32].encode()
+    text = f"serveradmin:carol:{int(time.time()) + 600}".encode()
+    padding = 16 - len(text) % 16
+    encryptor = Cipher(algorithms.AES(key), modes.CBC(key[:16])).encryptor()
+    token = base64.b64encode(encryptor.update(text + bytes([padding]) * padding)).decode()
+    api = api_of(carol, f"serveradmin:carol:{token}")
+    assert (await api("user.info", -1)).NAME == "carol"
+    with pytest.raises(Exception, match="single sign-on"):
+        await api("user.login", "carol", "", 3600)
+    await log_in(groups=[])
+    with pytest.raises(Exception, match="authenticated"):
+        await api("user.info", -1)
 
 
 async def test_forbidden_characters_in_a_new_name_are_encoded(log_in):

@@ -72,12 +72,13 @@ class Features:
         self.numbers = itertools.count()
 
     def configure(self, ldap_file):
+        self.zone.call("one.group.update", 1, "OIDC_GROUP=dev", 1)
         (secret := ldap_file.with_name("client-secret")).write_text(openid.SECRET)
         for name, port in self.gate_ports.items():
             with (self.zone.directory / name / "oned.conf").open("a") as file:
                 file.write(
                     f'\nDEFAULT_AUTH = "ldap"\nLDAP_AUTH_CONF = "{ldap_file}"\n'
-                    f'OIDC = [ ISSUER = "{self.provider.issuer}", DEFAULT_GROUP = "users",'
+                    f'OIDC = [ ISSUER = "{self.provider.issuer}",'
                     f' CLIENT_SECRET_FILE = "{secret}" ]\n'
                     f'ONEGATE_ENDPOINT = "http://127.0.0.1:{port}"\nONEGATE_PORT = {port}\n'
                 )
@@ -109,6 +110,21 @@ class Features:
         self.provider.claims = {"sub": "another", "preferred_username": "serveradmin"}
         refusal = await openid.finish(browser, await openid.begin(browser, self.provider))
         assert (refusal[:3], "belongs to another account" in refusal) == ("401", True)
+
+    async def check_suspension(self, follower):
+        """A new follower keeps a suspension that its old leader cannot store, until it leads."""
+        zone = self.zone
+        user = "oidc-0"
+        self.provider.claims = {"sub": user, "preferred_username": user, "groups": []}
+        async with aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as http:
+            browser = Browser(http, urlsplit(zone.named(follower)["endpoint"]).port)
+            refusal = await openid.finish(browser, await openid.begin(browser, self.provider))
+            assert "None of your groups" in refusal
+            await asyncio.to_thread(zone.promote, follower)
+            await asyncio.to_thread(
+                zone.until, lambda: "AUTH_SUSPENDED" in zone.call("one.userpool.info"), "suspended"
+            )
+            await self._check_sign_on(browser, user)
 
     async def _check_onegate(self, http, port):
         call = self.zone.call
@@ -172,6 +188,7 @@ async def test_an_upgrade_with_a_rollback(zone, source_of, ldap_file, provider):
     for name in (second, third):
         await restart(name, former)
     await features.check_all_servers(leader=second)  # an old leader, and a follower of each release
+    await features.check_suspension(first)
 
     logs = "".join(path.read_text() for path in zone.directory.glob("*/*.log"))
     assert "console login" in logs

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 import structlog
 from aiohttp import web
 
-from oned.api import compat, ldap_logins, oidc_logins, simple_http
+from oned.api import compat, ldap_logins, oidc_logins, simple_http, suspensions
 from oned.api.bodies import SMALL
 from oned.api.channels import addresses, backups, tunnels, uploads
 from oned.api.channels.onegate import routes
@@ -122,12 +122,12 @@ class ApiServer:
             addresses.PATH: partial(addresses.answer, services, self._forwarder),
             tunnels.PATH: self._tunnels.answer,
         }
+        writers = (services, self.changes, self._dispatcher.leader)
+        self._suspensions = suspensions.Suspensions(*writers)
         if config.uses_ldap():
-            directory = ldap_logins.DirectoryLogins(services, self.changes, self._dispatcher.leader)
+            directory = ldap_logins.DirectoryLogins(*writers, self._suspensions)
             services.ask_directory = directory.prepare
-        self.provider_logins = oidc_logins.ProviderLogins(
-            services, self.changes, self._dispatcher.leader
-        )
+        self.provider_logins = oidc_logins.ProviderLogins(*writers, self._suspensions)
         older_peers = compat.PrivateRoutes(services, self._forwarder, self.provider_logins.sign)
         self._routes.update(older_peers.routes)
         self.peer_calls = services.peer_calls
@@ -232,6 +232,7 @@ class ApiServer:
             await self._onegate.stop()
             await self._runner.cleanup()
             self._runner = None
+        self._suspensions.stop()
         await self.peer_calls.stop()
         await self._forwarder.close()
         if self.certificates is not None:

@@ -81,6 +81,14 @@ def test_a_suspension_ends_roles_and_deferred_work(known):
         known.decide(callers.caller, LEAD)
 
 
+@pytest.mark.parametrize("is_enabled", [False, True])
+def test_a_suspension_is_shown_until_an_administrator_decides(known, is_enabled):
+    known.decide(suspensions.suspend, PEER, "peer")
+    assert User.load(known, PEER).template.get("AUTH_SUSPENDED") == "YES"
+    known(ONEADMIN, "one.user.enable", PEER, is_enabled)
+    assert "AUTH_SUSPENDED" not in User.load(known, PEER).body()
+
+
 def test_oneadmin_local_users_and_other_names_are_not_suspended(known, driver):
     known(ONEADMIN, "one.user.chauth", 0, driver, "root")
     for uid, name in ((0, "oneadmin"), (LOCAL, "local"), (PEER, "former")):

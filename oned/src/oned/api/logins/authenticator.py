@@ -379,5 +379,5 @@ def _has_users(reader: Reader) -> bool:
 
 
 def _uses_directory(user: User) -> bool:
-    """Return True if the user is enabled and authenticates with LDAP."""
-    return user.enabled and user.driver == users.LDAP_DRIVER
+    """Return True if the user authenticates with LDAP, and is enabled or only suspended."""
+    return not user.is_locked_out and user.driver == users.LDAP_DRIVER

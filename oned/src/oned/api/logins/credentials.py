@@ -175,5 +175,5 @@ def build_caller(
         address=address,
         via=via,
         service=accepted.service,
-        gets_tokens=not (accepted.token and user.driver == users.OIDC_DRIVER),
+        gets_tokens=not (user.has_provider and (accepted.token or accepted.service)),
     )

@@ -13,9 +13,20 @@ from oned.model.accounts.denials import ACCOUNT, PROVIDER, Denial
 from oned.model.accounts.users import User
 from oned.model.audit import describing
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import transient
 from oned.resources.accounts import directory_users, memberships, revocations
+
+_LABEL = "AUTH_SUSPENDED"
+
+
+@WRITTEN.of(User)
+def _label(_draft: Draft, user: User) -> None:
+    """Show clients in the user's template whether they are suspended. No server reads this."""
+    if user.is_suspended:
+        user.template.set(_LABEL, "YES")
+    else:
+        user.template.remove(_LABEL)
 
 
 def suspend(call: Call, uid: int, name: str) -> None:

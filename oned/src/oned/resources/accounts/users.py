@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
-from oned.model.accounts import delegation, denials, disclosure, preferences
+from oned.model.accounts import denials, disclosure, preferences
 from oned.model.accounts import quotas as quota_state
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import (
@@ -18,7 +18,7 @@ from oned.model.accounts.users import (
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
-from oned.model.calls.failures import action_error, internal_error, unauthorized
+from oned.model.calls.failures import action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
 from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
@@ -139,7 +139,6 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
         if gid != caller.gid:
             wanted.append(needs(Right.MANAGE, group, Group.KIND))
     call.authorize(*wanted)
-    _check_driver(call, driver)
     if driver == LDAP_DRIVER:  # the directory has the password
         password = password or "-"
     if fault := _password_fault(call, driver, password):
@@ -166,12 +165,6 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
         for group in members:
             draft.update(group).users.add(oid)
     return oid
-
-
-def _check_driver(call: Call, driver: str) -> None:
-    """Refuse a driver whose users can impersonate others, unless the caller may set it."""
-    if not delegation.may_set_driver(call.caller, driver):
-        raise unauthorized(call.caller.uid, f"Only group oneadmin may set the driver {driver}")
 
 
 def _note_login(user: User) -> None:
@@ -228,7 +221,6 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
     """Change a user's authentication driver, and its password unless empty. Return ``oid``."""
     user = call.load_authorized(User, oid, Right.ADMIN)
     user.driver = _DRIVER.canonical(driver) or CORE_DRIVER
-    _check_driver(call, user.driver)
     _note_login(user)
     if password:
         _set_password(call, user, password)
