@@ -6,6 +6,7 @@ metadata:
   name: zone
 spec:
   replicas: 3
+  protectCredentials: true
   storage:
     size: 1Gi
   endpoint:

@@ -50,6 +50,7 @@ def test_to_this_release_and_back(
     present = image_of(zone)
     former = former_image(cluster, present, pytestconfig.option.former_release, tmp_path)
     manifest = onezones.example("three-servers")
+    del manifest["spec"]["protectCredentials"]  # Earlier releases do not support it.
     manifest["spec"]["image"] = former
     rolled = onezones.make(namespace, manifest, 3)
     assert level_of(rolled, rolled.leader()) is None

@@ -307,6 +307,7 @@ def test_from_an_earlier_release(namespace: str, release: str) -> None:
     After the upgrade from the last release, the first one is switched to HTTPS.
     """
     manifest = onezones.example("three-servers")
+    del manifest["spec"]["protectCredentials"]  # Earlier releases do not support it.
     following = onezones.declare(namespace, manifest | {"metadata": {"name": "following"}}, 3)
     manifest["spec"]["image"] = f"{images.REPOSITORY}/oned:{release}.0-dev"
     pinned = onezones.declare(namespace, manifest, 3)

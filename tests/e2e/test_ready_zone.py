@@ -34,6 +34,14 @@ def test_kubectl_get_tells_what_is_going_on(zone: onezones.Zone) -> None:
     assert status["leader"] == zone.leader()
 
 
+def test_credentials_are_protected_and_oneadmin_can_be_reset(zone: onezones.Zone) -> None:
+    """The example sets spec.protectCredentials. The reset gives oneadmin the Secret's password."""
+    assert zone.get()["status"]["credentials"] == {"state": "protected"}
+    in_pod = ("-n", zone.namespace, "exec", zone.follower(), "--")
+    assert "now has the password" in kube.kubectl(*in_pod, "oned", "reset-admin")
+    assert "$argon2id$" in kube.kubectl(*in_pod, "oneuser", "show", "0")
+
+
 def test_follower_takes_a_write(zone: onezones.Zone) -> None:
     """It forwards the call to the leader; soon every server has the document."""
     document = int(zone.python(zone.follower(), FORWARDED_WRITE))

@@ -120,6 +120,9 @@ NAMES = {
     "oned.model.access.acl:insert": "oned.model.access.rules:insert",
     "oned.model.access.rules:Rules.to_xml": "oned.compat.members:rules_xml",
     "oned.model.access.rules:delete": "oned.compat.retired:delete_rules",
+    "oned.model.accounts.disclosure:shows_tokens_of_another": (
+        "oned.compat.retired:shows_tokens_of_another"
+    ),
     "oned.model.accounts.vlans:LEVEL": "oned.compat.retired:VLANS_LEVEL",
     "oned.model.calls.call:Call.deed": "audit_event",
     "oned.model.calls.call:Deed": "oned.model.calls.call:AuditEvent",

@@ -228,8 +228,14 @@ def _reset(call: Call, oid: int) -> int:
         raise unauthorized(oid, "Remove your own second factor in the web console")
     user = call.load_authorized(User, oid, Right.MANAGE if is_own else Right.ADMIN)
     _require_level(call, "Resetting a second factor")
-    if not factors.has_one(user):
-        return oid
+    if factors.has_one(user):
+        remove_from(user)
+        save(call, user)
+    return oid
+
+
+def remove_from(user: User) -> None:
+    """Remove the console's and Sunstone's second factors from ``user``, which is not saved here."""
     user.factor = Factor()
     for name in factors.SUNSTONE_VECTORS:
         if vector := user.template.vector(name):
@@ -237,8 +243,6 @@ def _reset(call: Call, oid: int) -> int:
             user.template.remove(name)
             if kept := {item: value for item, value in vector.items() if item not in gone}:
                 user.template.add(name, Vector(kept))
-    save(call, user)
-    return oid
 
 
 @DELETED.of(User)

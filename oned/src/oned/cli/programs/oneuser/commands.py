@@ -156,7 +156,7 @@ def umask(session: Session, identities: str, mask: str | None) -> None:
 @argument("password", required=False)
 @connected
 def encode(_session: Session, username: str, password: str | None) -> None:
-    """Print a name and password with special characters escaped, as one_auth needs them."""
+    """Print a name and password with special characters escaped. Only LDAP names need that."""
     echo(":".join(_escape([username, *([password] if password else [])])))
 
 
