@@ -290,7 +290,7 @@ async def test_it_can_be_turned_off(database, config, logged):
         trail = Trail(server)
         await trail.add_users()
         await trail.call("group.allocate", "shop", who=ANN, succeeds=False)
-        assert await trail.read() == logged() == []
+        assert {record["call"] for record in await trail.read() + logged()} == {"audit.off"}
     finally:
         await server.stop()
 

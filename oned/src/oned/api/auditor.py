@@ -23,7 +23,7 @@ from oned.api.peer_calls import Procedure
 from oned.background import Supervisor
 from oned.errors import OnedError
 from oned.model import standby
-from oned.model.audit import records
+from oned.model.audit import gaps, records
 from oned.model.audit.records import RECORDS, SENDERS, Record, Sender
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -76,11 +76,26 @@ def store_notes(call: Call, batch: NoteBatch) -> None:
         draft.commit(*[records.insert(call, note) for note in batch.notes])
 
 
+class GapReport(msgspec.Struct, frozen=True):
+    """The gaps in the audit trail that one server knows to have begun or ended."""
+
+    begun: list[gaps.Gap]
+    ended: list[gaps.Gap]
+
+
+STORE_GAPS = Procedure("audit gaps", GapReport, type(None), writes=True)
+
+
+def store_gaps(call: Call, report: GapReport) -> None:
+    """Open and close the reported gaps, with their records. Repeating it changes nothing."""
+    Draft(call).commit(*gaps.change(call, report.begun, report.ended))
+
+
 class Auditor:
     """Runs the periodic tasks of the audit trail. Each server has one instance."""
 
     def __init__(self, dispatcher: Dispatcher) -> None:
-        """Register the handler that stores other servers' notes. No task runs until ``start``."""
+        """Register the handlers for other servers' notes and gaps. No task runs until ``start``."""
         self._changes = dispatcher.changes
         self._leader = dispatcher.leader
         self._services = services = dispatcher.changes.services
@@ -93,12 +108,14 @@ class Auditor:
         self._seen: int | None = None
         self._trimmer: tuple[int, Trimmer] | None = None
         self._leader.peer_calls.serve(STORE_NOTES, self._store_batch)
+        self._leader.peer_calls.serve(STORE_GAPS, self._store_gaps)
 
     def start(self) -> None:
-        """Start the three periodic tasks that log, store and trim records."""
+        """Start the periodic tasks that log, store and trim records, and report gaps."""
         for name, work, seconds in (
             ("log audit records", self.log_changes, LOG_SECONDS),
             ("store audit notes", self.store_notes, STORE_SECONDS),
+            ("report gaps in the audit trail", self.report_gaps, STORE_SECONDS),
             ("trim the audit trail", self.trim, TRIM_SECONDS),
         ):
             self._tasks.repeat(name, partial(_tolerate_outage, work), seconds, aligned=True)
@@ -166,6 +183,35 @@ class Auditor:
     async def _store_batch(self, batch: NoteBatch, _address: str) -> None:
         """On the leader, store a follower's notes in the audit table."""
         await self._changes.decide(store_notes, batch)
+
+    async def report_gaps(self) -> None:
+        """Record that this server's auditing is off, or on again, unless the zone has that record.
+
+        The leader also closes the gaps of former leaders and of deleted servers.
+        """
+        services = self._services
+        database = self._database
+        if not database.serves() or services.level < gaps.LEVEL:
+            return
+        is_on = self._audit.is_enabled
+        stored = gaps.open_gaps(database.reader)
+        if (is_on and not stored) or services.zone_disabled or services.is_read_only:
+            return
+        own = gaps.Gap(gaps.OTHER_CALLS, database.status().server_id)
+        actual = stored - {own} if is_on else stored | {own}
+        if database.leads():
+            members = [member.server_id for member in database.configuration().members]
+            actual = gaps.still_open(actual, own.server_id, members, is_on=is_on)
+        if actual != stored:
+            report = GapReport(sorted(actual - stored), sorted(stored - actual))
+            if database.leads():
+                await self._changes.decide(store_gaps, report)
+            else:
+                await self._leader.call(STORE_GAPS, report)
+
+    async def _store_gaps(self, report: GapReport, _address: str) -> None:
+        """On the leader, store the gaps that a follower reports."""
+        await self._changes.decide(store_gaps, report)
 
     async def trim(self) -> None:
         """On the leader, delete logged records that exceed the limits on age or number.

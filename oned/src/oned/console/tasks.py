@@ -36,6 +36,8 @@ _METHODS = {
     "acl.delrule": "Delete ACL rule",
     "federation.recover": "Take a change back from another zone",
     "zone.restore": "Restore the zone",
+    "audit.off": "Auditing was turned off",
+    "audit.on": "Auditing was resumed",
     "audit.left_out": "Calls that were too many to record",
     "backup": "Download a backup of the zone",
     "backupjob.priority": "Set priority",

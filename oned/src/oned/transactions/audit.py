@@ -25,7 +25,7 @@ from oned.errors import StorageError
 from oned.model import standby
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
-from oned.model.audit import describing, records
+from oned.model.audit import describing, gaps, records
 from oned.model.audit.rates import Rates, Source
 from oned.model.audit.reads import RecordedReads
 from oned.model.audit.records import NOBODY, RECORDS, Record
@@ -75,17 +75,19 @@ class Audit:
         """Append the INSERT of the call's audit record to ``call.changes``, if the call needs one.
 
         ``peek`` gives the rows that the call has already read. ``is_read_only`` says that the zone
-        is read-only, as a standby is.
+        is read-only, as a standby is. While auditing is off, the first such call gets the record
+        of the gap instead.
 
         Returns:
             The record, for the caller to write to the log file, if the audit table cannot take it
             because the zone's level is too low or the zone is a standby. Otherwise None.
         """
-        if not (
-            call.changes
-            and self.is_enabled
-            and (event := call.audit_event or _default_event(call, method))
-        ):
+        if not (call.changes and (event := call.audit_event or _default_event(call, method))):
+            return None
+        if not self.is_enabled:
+            if not (is_read_only and self._stays_standby(method)):
+                gap = gaps.Gap(gaps.CHANGES, self._database.status().server_id)
+                call.changes += gaps.change(call, begun=[gap])
             return None
         record = describing.describe(
             _ZONE if event.caller is SERVER else event.caller,

@@ -8,5 +8,6 @@ describing  builds the record of a call, without its secrets
 reads       remembers the recorded reads of credentials
 rates       limits the rate of notes
 shares      decides whose records are deleted when the trail is full
+gaps        records when auditing was turned off and on
 histories   keeps the IDs of records unique after a restore
 """
