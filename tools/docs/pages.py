@@ -18,7 +18,7 @@ from pydantic import BaseModel
 
 from oned.cli import programs
 from oned.cli.server import main, onedb
-from oned.config import Environment, default_text
+from oned.config import Environment, default_text, retention
 from onezone_operator import cli as operator_cli
 from onezone_operator import naming
 from onezone_operator.config import Settings
@@ -222,7 +222,24 @@ def build_oned_conf() -> str:
     return (
         "# oned.conf\n\nThe file as `oned config` prints it: every attribute with its default. "
         "The grammar is OpenNebula's.\n\n```ini\n" + default_text().rstrip() + "\n```\n"
+        "\n## Settings that decide what is kept\n\n"
+        "If one of these is invalid, misspelt, misplaced or given two values, `oned check` fails."
+        " The server warns, and uses the value that keeps the most, or the last column's if it"
+        " cannot read them all. An invalid value in `ARCHIVE` or `RAFT` stops it from starting.\n\n"
+        "| Setting | Values | If unreadable |\n|---|---|---|\n"
+        + "".join(map(_retention_row, retention.settings()))
     )
+
+
+def _retention_row(setting: retention.Setting) -> str:
+    """Return the table row with a retention setting's allowed values and its fallback."""
+    kind = setting.declaration.kind
+    fallback = "the default" if setting.safest is None else kind.format(setting.safest)
+    try:
+        kind.parse("?")
+    except ValueError as allowed:
+        return f"| `{setting.label}` | {allowed} | {fallback} |\n"
+    raise AssertionError(f"{setting.label} accepts any text")
 
 
 def build_environment() -> str:

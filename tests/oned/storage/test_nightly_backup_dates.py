@@ -14,7 +14,8 @@ from tools.commands import ROOT
     ("since", "kept", "deleted"),
     [(0, "2", {"one-2001.bck"}), (1_800_000_000, "2", set()), (0, "0", set()), (0, "-1", set())],
 )
-def test_backups_outlast_a_hold_and_those_from_the_future(tmp_path, since, kept, deleted):
+@pytest.mark.parametrize("misspelt", [{}, {"ONE_BACKUPS_KEEP": "30"}])
+def test_backups_outlast_a_hold_and_those_from_the_future(tmp_path, since, kept, deleted, misspelt):
     (tmp_path / "onedb").write_text('#!/bin/sh\ntouch "$2"\n')
     (tmp_path / "onedb").chmod(0o755)
     before = {f"one-{year}.bck" for year in (2001, 2002, 2998, 2999)}
@@ -26,10 +27,11 @@ def test_backups_outlast_a_hold_and_those_from_the_future(tmp_path, since, kept,
         "ONED_VAR": str(tmp_path),
         "ONE_BACKUPS": str(tmp_path),
         "ONE_BACKUPS_KEPT": kept,
+        **misspelt,
     }
     done = subprocess.run(
         ["/bin/sh", ROOT / "packaging/nightly-backup"], env=environment, check=False
     )
     assert done.returncode == (kept == "-1")
     after = {path.name for path in tmp_path.glob("*.bck")}
-    assert (before - after, len(after - before)) == (deleted, 1)
+    assert (before - after, len(after - before)) == (set() if misspelt else deleted, 1)

@@ -3,11 +3,12 @@
 Begin with ``settings``, which declares the attributes, and ``reader``, which parses the file. A
 *kind* is the type of a value, and a *section* a vector attribute such as ``RAFT = [ ... ]``. A
 *slip* is a mistake that only causes a warning. A *guard* is a setting that protects something, and
-a *hazard* is a slip that disables a guard or truncates a value.
+a *hazard* is a slip that disables a guard, truncates a value or could delete data.
 
 declarations  ties dataclass fields to attributes; ``kinds`` parses their values
 findings      collects the warnings; ``names`` recognizes misspelt attributes
 guards        reads the lists of protected attributes and operations; see also ``restricted``
+retention     keeps the most data if a setting that decides what is kept has a mistake
 environment   reads the process's variables; ``environment_file`` reads oned.env
 ldap          reads ldap_auth.conf
 comparison    computes digests, by which servers compare their settings

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from oned.config.declarations import single
+from oned.config import kinds
+from oned.config.declarations import retains, single
 from oned.template import types
 
 _LOCATION = re.compile(r"(?:file://)?/[^\0]*|s3://[A-Za-z0-9._-]+(?:/[^?#\0]*)?")
@@ -43,9 +44,11 @@ class ArchiveSettings:
 
     location: str = single("LOCATION", Location(), "")
     interval_seconds: int = single("INTERVAL", types.Integer(1, 30), 10)
-    base_interval_seconds: int = single("BASE_INTERVAL", types.Integer(1), 86_400)
-    retention_seconds: int = single("RETENTION", types.Integer(1), 7 * 86_400)
-    backlog: int = single("BACKLOG", types.Integer(0), 500_000)
+    base_interval_seconds: int = single("BASE_INTERVAL", kinds.Duration(1), 86_400)
+    retention_seconds: int = retains(
+        single("RETENTION", kinds.Duration(1), 7 * 86_400), safest=types.INT_MAX
+    )
+    backlog: int = retains(single("BACKLOG", types.Integer(0), 500_000), safest=None)
     encrypt: bool = single("ENCRYPT", types.BOOLEAN, False)
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from oned.config.declarations import lenient
+from oned.config import kinds
+from oned.config.declarations import lenient, retains
 from oned.template import types
 
 
@@ -12,6 +13,6 @@ from oned.template import types
 class AuditSettings:
     """AUDIT: whether calls are recorded, and how much the database keeps. 0 days is no limit."""
 
-    enabled: bool = lenient("ENABLED", types.BOOLEAN, True)
-    days: int = lenient("DAYS", types.Integer(0, 36500), 365)
-    size_mb: int = lenient("SIZE_MB", types.Integer(1, 4096), 128)
+    enabled: bool = retains(lenient("ENABLED", types.BOOLEAN, True), safest=True)
+    days: int = retains(lenient("DAYS", kinds.DAYS, 365), safest=0)
+    size_mb: int = retains(lenient("SIZE_MB", types.Size(1, 4096), 128), safest=4096)

@@ -10,6 +10,7 @@ from oned.config import kinds
 from oned.config.declarations import (
     lenient,
     per_server,
+    retains,
     section,
     single,
 )
@@ -129,8 +130,12 @@ class CostSettings:
 class UsageSettings:
     """Monitoring samples and showback."""
 
-    host_seconds: int = lenient("HOST_MONITORING_EXPIRATION_TIME", types.Integer(0), 43200)
-    vm_seconds: int = lenient("VM_MONITORING_EXPIRATION_TIME", types.Integer(0), 43200)
+    host_seconds: int = retains(
+        lenient("HOST_MONITORING_EXPIRATION_TIME", kinds.Duration(0), 43200), safest=types.INT_MAX
+    )
+    vm_seconds: int = retains(
+        lenient("VM_MONITORING_EXPIRATION_TIME", kinds.Duration(0), 43200), safest=types.INT_MAX
+    )
     default_cost: CostSettings = section("DEFAULT_COST", CostSettings)
     only_running: bool = lenient("SHOWBACK_ONLY_RUNNING", types.BOOLEAN, False)
 
@@ -144,9 +149,9 @@ class UsageSettings:
 class RetentionSettings:
     """RETENTION: the days after which the leader deletes old data; 0 keeps it for ever."""
 
-    done_vm_days: int = lenient("DONE_VM_DAYS", types.Integer(0, 36500), 0)
-    history_days: int = lenient("HISTORY_DAYS", types.Integer(0, 36500), 0)
-    accounting_days: int = lenient("ACCOUNTING_DAYS", types.Integer(0, 36500), 0)
+    done_vm_days: int = retains(lenient("DONE_VM_DAYS", kinds.DAYS, 0), safest=0)
+    history_days: int = retains(lenient("HISTORY_DAYS", kinds.DAYS, 0), safest=0)
+    accounting_days: int = retains(lenient("ACCOUNTING_DAYS", kinds.DAYS, 0), safest=0)
 
 
 @dataclass(frozen=True, slots=True)

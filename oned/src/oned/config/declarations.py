@@ -15,6 +15,7 @@ from oned.config import kinds
 
 METADATA = "oned.conf"
 PER_SERVER = "per server"
+RETAINS = "retains"
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +69,16 @@ def per_server(declared: Any) -> Any:
     The servers of a zone compare their other settings: see ``comparison``.
     """
     declared.metadata = MappingProxyType({**declared.metadata, PER_SERVER: True})
+    return declared
+
+
+def retains(declared: Any, *, safest: int | None) -> Any:
+    """Mark the dataclass field ``declared`` as a setting that decides what is kept, and return it.
+
+    ``safest`` is the value that keeps the most. It applies if the file's intent is unclear: see
+    ``retention``. Pass None if that value would soon fill the disk.
+    """
+    declared.metadata = MappingProxyType({**declared.metadata, RETAINS: safest})
     return declared
 
 

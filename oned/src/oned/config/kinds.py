@@ -9,11 +9,12 @@ from __future__ import annotations
 import ipaddress
 import re
 from dataclasses import dataclass
+from fractions import Fraction
 from pathlib import Path
 from typing import Any, ClassVar, Literal, Protocol
 from urllib.parse import urlsplit
 
-from oned.template.types import BOOLEAN, Choice, Integer, ListOf, Pattern
+from oned.template.types import BOOLEAN, BadValue, Choice, Integer, ListOf, Pattern, bare
 
 AUTO: Literal["AUTO"] = "AUTO"
 """The SERVER_ID of a server that looks up its ID in the zone by its name."""
@@ -22,6 +23,15 @@ SOLO = -1
 """SERVER_ID of a server that belongs to no HA zone."""
 
 _HOST_NAME = re.compile(r"(?=.{1,253}$)[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9])?")
+_SECONDS = {
+    **dict.fromkeys(("s", "sec", "second", "seconds"), 1),
+    **dict.fromkeys(("min", "minute", "minutes"), 60),
+    **dict.fromkeys(("h", "hour", "hours"), 3600),
+    **dict.fromkeys(("d", "day", "days"), 86_400),
+    **dict.fromkeys(("w", "week", "weeks"), 7 * 86_400),
+    **dict.fromkeys(("y", "year", "years"), 365 * 86_400),
+}
+"""The units of a duration. There is no ``m``, which could mean minutes or months."""
 
 
 class Kind(Protocol):
@@ -119,6 +129,27 @@ class Switch(Integer):
         return super().parse(text) if value is None else int(value)
 
 
+@dataclass(frozen=True)
+class Duration(Integer):
+    """A whole number of seconds or days, which may be written with another unit."""
+
+    unit: Literal["seconds", "days"] = "seconds"
+
+    def parse(self, text: str) -> int:
+        """Parse a number, or a duration such as ``12h`` or ``2 years``, into ``self.unit``."""
+        match = re.fullmatch(r"([0-9]{1,12}(?:\.[0-9]{1,2})?)\s*([a-z]+)", bare(text).lower())
+        if match and match[2] in _SECONDS:
+            text = str(Fraction(match[1]) * _SECONDS[match[2]] / _SECONDS[self.unit])
+        try:
+            return super().parse(text)
+        except BadValue:
+            raise BadValue(
+                f"a whole number of {self.unit} from {self.least} to {self.most}"
+                " (units such as 48h, 30d, 2w or 1y are allowed)"
+            ) from None
+
+
+DAYS = Duration(0, 36500, "days")
 YES_NO_OR_EMPTY = YesNoOrEmpty()
 RIGHTS = Rights()
 MAC_PREFIX = Pattern("(?i)[0-9a-f][02468ace]:[0-9a-f]{2}", "two bytes, the first even: 02:00")

@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any
 
 from oned import textfiles
-from oned.config import guards, kinds, names
-from oned.config.declarations import METADATA, Group, Section, Single
+from oned.config import guards, kinds, names, retention
+from oned.config.declarations import METADATA, RETAINS, Group, Section, Single
 from oned.config.findings import Findings
 from oned.config.settings import (
     DEFAULT_ENCRYPTED,
@@ -113,6 +113,7 @@ def parse_config(
     restricted = guards.read_lists(attributes, RESTRICTED_SUFFIX, DEFAULT_RESTRICTED, findings)
     encrypted = guards.read_lists(attributes, ENCRYPTED_SUFFIX, DEFAULT_ENCRYPTED, findings)
     reader.report_unknown_names()
+    retention.keep_most(values, attributes, reader.known, findings)
     slips = findings.messages(findings.slips)
     config = Config(
         **values,
@@ -209,8 +210,8 @@ class _Reader:
         """Parse and return a setting's value, and record any warnings.
 
         Some types tolerate certain invalid texts, and supply a value that is returned with a
-        warning. Other invalid text gives the default of a lenient setting, and otherwise raises
-        ``ConfigError``.
+        warning. Other invalid text gives a lenient setting its default, or its safest value if it
+        decides what is kept. For other settings it raises ``ConfigError``.
         """
         kind = item.metadata[METADATA].kind
         meant = self._as_meant(item, label, text, line)
@@ -221,7 +222,7 @@ class _Reader:
                 self.findings.slip(line, f'{label} = "{text}": should be {error}')
                 return fallback
             self._refuse(item, line, label, text, str(error))
-            return item.default
+            return item.metadata.get(RETAINS, item.default)
         if label in names.WITHOUT_EFFECT and value != item.default:
             self.findings.note(line, f"{label} has no effect on this server")
         return value
@@ -230,8 +231,10 @@ class _Reader:
         """Raise ``ConfigError`` for an invalid value, or only warn if the setting is lenient."""
         if not item.metadata[METADATA].lenient:
             raise self.findings.error(line, label, text, allowed) from None
-        warning = f'{label} = "{text}": must be {allowed}; the default applies'
-        self.findings.slip(line, warning, is_hazard=guards.is_guard(label))
+        safest = item.metadata.get(RETAINS)
+        outcome = "the default applies" if safest is None else retention.outcome(item, safest)
+        warning = f'{label} = "{text}": must be {allowed}; {outcome}'
+        self.findings.slip(line, warning, is_hazard=safest is not None or guards.is_guard(label))
 
     def _as_meant(self, item: Field[Any], label: str, text: str, line: int) -> str:
         """Return a setting's ``text`` without stray quotes and spaces, and warn about likely

@@ -45,6 +45,7 @@ from oned.config.declarations import (
     lenient,
     optional,
     per_server,
+    retains,
     section,
     single,
 )
@@ -160,7 +161,9 @@ class RaftSettings:
     """
 
     limit_purge: int = per_server(single("LIMIT_PURGE", types.Integer(1), 100_000))
-    log_retention: int = per_server(single("LOG_RETENTION", types.Integer(1), 250_000))
+    log_retention: int = per_server(
+        retains(single("LOG_RETENTION", types.Integer(1), 250_000), safest=None)
+    )
     log_purge_timeout_seconds: int = per_server(single("LOG_PURGE_TIMEOUT", types.Integer(1), 60))
     election_timeout_ms: int = per_server(single("ELECTION_TIMEOUT_MS", kinds.MILLISECONDS, 1000))
     broadcast_timeout_ms: int = per_server(single("BROADCAST_TIMEOUT_MS", kinds.MILLISECONDS, 150))
@@ -196,7 +199,7 @@ class EventSettings:
 class HookLogSettings:
     """HOOK_LOG_CONF: the number of executions that are kept for each hook."""
 
-    retention: int = lenient("LOG_RETENTION", types.Integer(1, 1000), 20)
+    retention: int = retains(lenient("LOG_RETENTION", types.Integer(1, 1000), 20), safest=1000)
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,6 +17,7 @@ from oned.config import (
     default_text,
     load_config,
     load_environment,
+    retention,
 )
 from oned.constants import CA_PORT
 from oned.errors import ConfigError, PeerError
@@ -92,15 +93,15 @@ def check(config_path: Path, *, config_only: bool) -> None:
     """Check oned.conf, credentials, certificates and database, as 'serve' does when it starts.
 
     Warns of slips in oned.conf and of settings that have no effect. Fails on a slip that cuts a
-    value or leaves a guard off, which 'serve' only logs.
+    value, leaves a guard off or concerns what is kept, which 'serve' only logs.
     """
     config = load_config(config_path.absolute(), os.environ)
     hazards = set(config.hazards)
     for warning in config.warnings:
         if warning not in hazards:
             echo(warning, err=True)
-    if config.hazards:
-        raise ConfigError("\n".join(config.hazards))
+    if errors := [*config.hazards, *retention.variable_hazards(os.environ)]:
+        raise ConfigError("\n".join(errors))
     if config_only:
         echo(f"{config.path}: valid")
         return
