@@ -175,5 +175,8 @@ def build_caller(
         address=address,
         via=via,
         service=accepted.service,
+        token_expires=next(
+            (token.expires for token in user.tokens if token.token == accepted.token), users.NEVER
+        ),
         gets_tokens=not (user.has_provider and (accepted.token or accepted.service)),
     )
