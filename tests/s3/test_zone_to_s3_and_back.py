@@ -49,10 +49,12 @@ def test_a_zone_goes_into_a_bucket_and_comes_back(s3, tmp_path):
         assert len(told.pop("sha256")) == 64
         assert told.pop("last_change").endswith("Z")
         size = told.pop("size")
+        # The zone also writes entries of its own, such as the audit record of this download.
+        assert status["applied"] <= told.pop("index") <= status_of(zone, follower)["applied"]
         assert told == {
             "location": location,
             "zone_uuid": status["zone_uuid"],
-            "index": status["applied"],
+            "sealed": False,
             "server": follower["endpoint"],
             "verified": True,
         }
