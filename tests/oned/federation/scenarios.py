@@ -4,6 +4,8 @@ import inspect
 
 from oned.api.logins.tickets import Holder
 from oned.model.accounts import users
+from oned.model.tables import levels
+from oned.model.tables.entry import Change
 from tests.oned.federation.world import Refused, simulated
 
 ALICE = "alice:secret"
@@ -19,6 +21,10 @@ def scenario(test):
     world, *others = inspect.signature(test).parameters.values()
     run.__signature__ = inspect.Signature([world.replace(name="tmp_path"), *others])
     return run
+
+
+def set_level(zone, level):
+    zone.fail_over(lambda: zone.database.apply(Change(levels.reached(level))))
 
 
 def add_user(zone, name):

@@ -5,15 +5,9 @@ import asyncio
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables import levels
-from oned.model.tables.entry import Change
 from oned.model.tables.levels import Level
 from oned.resources.federation import promotion, roles
-from tests.oned.federation.scenarios import add_user, scenario
-
-
-def set_level(zone, level):
-    zone.fail_over(lambda: zone.database.apply(Change(levels.reached(level))))
+from tests.oned.federation.scenarios import add_user, scenario, set_level
 
 
 async def old_federation(world):

@@ -278,9 +278,9 @@ async def test_a_slave_takes_only_shared_rows_and_writes_none_itself(world):
     caller = master.services.caller(master.session, "")
     local = Forward(epoch=asked.epoch, method="one.host.delete", arguments=(0,), caller=caller)
     assert (await master.federation.handle(100, local)).text.endswith("caller's own zone")
-    newer = replace(asked.epoch, number=2, level=3)
+    newer = replace(asked.epoch, number=2, level=99)
     reply = await master.federation.handle(100, Pull(epoch=newer, cursor=None))
-    assert reply.text == "the federation has level 3: upgrade zone 0"
+    assert reply.text == "the federation has level 99: upgrade zone 0"
 
 
 @scenario

@@ -24,8 +24,11 @@ from oned.api.services import Services
 from oned.api.steps.request import Envelope
 from oned.clock_and_rng import Sources
 from oned.config import Config
+from oned.controller.data_migrations import DataMigrator
+from oned.controller.tasks import Tasks
 from oned.errors import NotLeader, OutcomeUnknown, ProposalError, Rejected
 from oned.federation import Federation, joins
+from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.failures import Failure, action_error
 from oned.model.federation import membership
 from oned.model.federation.joining import Inquiry, Overview, Referral, Unsupported
@@ -75,6 +78,14 @@ class _Loop(asyncio.SelectorEventLoop):
     def time(self):
         return self._selector.now
 
+    def run_in_executor(self, _executor, work, *arguments):
+        """Run the work in the loop, since simulated time would not wait for a thread."""
+
+        async def run():
+            return work(*arguments)
+
+        return self.create_task(run())
+
 
 class Server(Database):
     """The leader of one term."""
@@ -103,6 +114,8 @@ class Server(Database):
                 try:
                     self.apply(change)
                     done.set_result(None)
+                    if any(PROGRESS.name in statement.sql for statement in change.statements):
+                        self.zone.resume_migrations()
                 except Rejected as error:
                     self.zone.world.rejected.append(error)
                     done.set_exception(error)
@@ -159,6 +172,13 @@ class Zone:
         self.services.observed.federation = self.federation.report
         self.changes.effects.join = self._join
         self.federation.leading(self.database.term)
+        self._tasks = Tasks(self.world.sources.now)
+        self._migrator = DataMigrator(self.changes, self._tasks)
+        self.resume_migrations()
+
+    def resume_migrations(self):
+        if not self.services.is_read_only:
+            self._migrator.resume()
 
     async def _join(self, effect):
         try:
@@ -184,6 +204,7 @@ class Zone:
         """Continue with a leader that knows only the database."""
         former, self.database = self.database, Server(self, self.database)
         former.depose()
+        self._tasks.cancel_all()
         self.federation.following(former.term)
         meanwhile()
         self._start()

@@ -69,7 +69,9 @@ async def test_the_list_is_the_same_everywhere_and_survives_the_leader(zone):
     async def wait_for(*expected):
         deadline = time.monotonic() + SECONDS
         for name in running:
-            while (shown := await lists_of(zone, name)) != [{"unsealed", *expected}] * 4:
+            while (shown := await lists_of(zone, name)) != [
+                {"unsealed", "plain_credentials", *expected}
+            ] * 4:
                 assert time.monotonic() < deadline, (name, shown)
 
     async def kill_leader():

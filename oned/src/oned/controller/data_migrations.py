@@ -14,11 +14,15 @@ import structlog
 from oned.controller.tasks import Tasks
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS, DataMigration
+from oned.model.calls.slices import Unfinished
 from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = 0.01
 """The pause between batches, which leaves time for API calls."""
+
+WAIT_SECONDS = 0.5
+"""How often a migration that must wait for its next row checks that row again."""
 
 _log = structlog.get_logger()
 
@@ -47,18 +51,28 @@ class DataMigrator:
         migration = DATA_MIGRATIONS[name]
         while not self._changes.read(migration.is_done):
             async with self._turn:
-                await self._commit_batch(migration)
+                has_advanced = await self._commit_batch(migration)
                 await asyncio.sleep(PAUSE_SECONDS)
+            if not has_advanced:
+                await asyncio.sleep(WAIT_SECONDS)
         _log.info("a data migration is complete", migration=name)
 
-    async def _commit_batch(self, migration: DataMigration) -> None:
+    async def _commit_batch(self, migration: DataMigration) -> bool:
+        """Convert and commit the next batch. Return False if no row can be converted now."""
         limit = 2 * BATCH_ROWS
+        has_advanced = False
 
         def migrate(call: Call) -> None:
-            """Convert one batch of rows, half as many with each retry of the transaction."""
+            """Convert one batch of rows, half as many after each conflict."""
             # Each conflict halves the batch, so that busy rows cannot starve it.
-            nonlocal limit
+            nonlocal limit, has_advanced
             limit = max(limit // 2, 1)
-            migration.advance(call, limit)
+            try:
+                migration.advance(call, limit)
+            except Unfinished:  # Waiting for a password's hash is no conflict.
+                limit *= 2
+                raise
+            has_advanced = bool(call.changes)
 
         await self._changes.decide(migrate)
+        return has_advanced

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any, NamedTuple, TypeAlias
 
-from oned.constants import LEVEL
+from oned.constants import CREDENTIAL_MIGRATIONS, LEVEL
 from oned.fsck import objects
 from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import VM, Key, Object, Unreadable
@@ -101,9 +101,12 @@ class Content:
     def has_rows(self) -> bool:
         """Whether the checks may expect rows in the derived tables that level 4 introduces.
 
-        This is the case if the zone has reached that level and no data migration is pending.
+        This is the case if the zone has reached that level and no upgrade's migration is pending.
         """
-        return self.level >= Level.OPERATIONS and not self.select("data_migrations")
+        of_upgrades = f"WHERE name NOT LIKE '{CREDENTIAL_MIGRATIONS}%'"
+        return self.level >= Level.OPERATIONS and not self.select(
+            "data_migrations", "name", of_upgrades
+        )
 
     @cached_property
     def live_vms(self) -> dict[int, Object]:

@@ -17,6 +17,7 @@ from oned.model.calls.registry import Registry
 from oned.model.pools import objects
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import levels, table
+from oned.resources.zone.credentials import conversion
 
 
 def _discover(package: ModuleType) -> Iterator[ModuleType]:
@@ -48,6 +49,8 @@ LATEST = levels.LATEST
 
 TABLES = tuple(sorted(table.DECLARED.values(), key=lambda each: (each.level, each.name)))
 """Every declared table other than the pools."""
+
+conversion.declare_migrations([*TABLES, *(model.KIND.rows for model in MODELS)])
 
 DATA_MIGRATIONS = dict(sorted(data_migrations.DECLARED.items()))
 """Every data migration, by name."""

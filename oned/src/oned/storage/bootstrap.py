@@ -15,7 +15,7 @@ from oned.errors import StorageError
 from oned.model.access import rules
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.rules import Rules
-from oned.model.accounts import services
+from oned.model.accounts import passwords, protection, services
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User, stored_password
@@ -141,7 +141,7 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
     due = [
         migration.start(reader)
         for migration in DATA_MIGRATIONS.values()
-        if before < migration.level <= level
+        if migration.is_automatic and before < migration.level <= level
     ]
     started = [PROGRESS.insert(progress) for progress in due if progress]
     return Change((*_added_by_levels(before, level, config, content), *started))
@@ -238,12 +238,16 @@ def forced_bootstrap_change(
         _register(zone, server)
         statements.append(counters.raise_to(counters.ZONE_SERVER, server.server_id))
     if oneadmin is not None:
-        statements.append(_with_password(reader, *oneadmin))
+        statements.append(_with_password(reader, *oneadmin, token))
     return Change((zone.update(), *statements))
 
 
-def _with_password(reader: Reader, name: str, password: str) -> Statement:
+def _with_password(
+    reader: Reader, name: str, password: str, token: Callable[[int], str]
+) -> Statement:
     """Return the UPDATE that enables the administrator, with this password and the core driver.
+
+    Another password than before ends the user's logins. In a protected zone, hashing blocks.
 
     Raises:
         StorageError: the administrator is not called ``name``.
@@ -253,7 +257,15 @@ def _with_password(reader: Reader, name: str, password: str) -> Statement:
         raise StorageError(f"the administrator of this zone is not called {name}")
     user.driver = "core"
     user.enabled = True
-    user.password = stored_password("core", password)
+    is_unchanged = passwords.matches(user.password, password)
+    if not is_unchanged and membership.has_level(reader, membership.RECOVERY):
+        user.stamp = token(8)
+    digest = stored_password("core", password)
+    if not protection.is_on(reader):
+        user.password = digest
+    elif not (is_unchanged and passwords.is_slow_hash(user.password)):
+        # A matching hash stays, so that it still equals the primary's or the federation's.
+        user.password = passwords.HashInput.seeded(digest, token(16)).compute()
     return user.update()
 
 

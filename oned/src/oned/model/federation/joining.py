@@ -103,6 +103,8 @@ class Entry(Struct, frozen=True, array_like=True):
         mark: identifies the account from which it was adopted.
         origin: a hash of the random TOKEN_PASSWORD, which tells namesakes apart.
         password: a hash of the stored one.
+        is_salted: the stored password has a salt, so equal passwords may look different.
+        stamp: changes with the user's credentials, but not when a password gets its salt.
     """
 
     oid: int
@@ -113,6 +115,8 @@ class Entry(Struct, frozen=True, array_like=True):
     password: str = ""
     is_enabled: bool = True
     groups: tuple[int, ...] = ()
+    is_salted: bool = False
+    stamp: str = ""
 
 
 class Listing(Struct, frozen=True):

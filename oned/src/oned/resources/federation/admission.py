@@ -7,11 +7,9 @@ token, and stores the new member.
 
 from __future__ import annotations
 
-import hmac
-
 from oned.constants import WRONG_MASTER_PASSWORD
 from oned.model.access.callers import ONEADMIN
-from oned.model.accounts import users
+from oned.model.accounts import protection, users
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -23,6 +21,7 @@ from oned.model.federation.joining import Accounts, Application, Inquiry, Overvi
 from oned.model.federation.messages import Admission, Applicant
 from oned.model.tables import zone_history
 from oned.model.zones import Zone
+from oned.resources.accounts import password_hashes
 from oned.resources.federation import (
     certificates,
     comparison,
@@ -88,6 +87,8 @@ def apply(
         if token.fingerprint == certificates.fingerprint(own.credentials.certificate):
             raise action_error("A zone cannot join itself")
     joining.check_joinable(call)
+    if protection.is_on(call.reader):
+        call.warn("This zone protects its credentials, so every zone of the federation will.")
     applicant = Applicant(
         secret=token.secret,
         certificate=credentials.certificate,
@@ -160,7 +161,7 @@ def _check_certificate(applicant: Applicant) -> None:
 def _check_password(call: Call, application: Application) -> None:
     """Raise ``Failure`` unless the application has the password hash of this zone's oneadmin."""
     stored = call.view(User, ONEADMIN).password
-    if not hmac.compare_digest(stored.encode(), application.password.encode()):
+    if not password_hashes.matches_digest(call, stored, application.password):
         raise action_error(
             f"{WRONG_MASTER_PASSWORD}. Give that one, or set it in this zone first",
             attribute="password",

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
+from oned.model.accounts import protection
 from oned.model.accounts.delegation import SERVICE_DRIVERS
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import LDAP_DRIVER, OIDC_DRIVER, User
@@ -23,6 +24,7 @@ from oned.model.federation.messages import Adopt, Adopted, Candidate, Fate
 from oned.model.pools import names, objects
 from oned.model.tables import counters
 from oned.model.zones import Zone
+from oned.resources.accounts import password_hashes
 from oned.resources.federation import secrets
 from oned.resources.federation.inventories import ADOPTED
 
@@ -44,6 +46,8 @@ def adopt(call: Call, zone_id: int, offer: Adopt) -> Adopted:
         raise wrong_parameter(f"An offer has {CANDIDATES_MAX} accounts at most")
     batch = _Batch(Draft(call), call.view(Zone, zone_id).name, offer)
     places = tuple(map(batch.place, offer.candidates))
+    if protection.is_on(call.reader):
+        password_hashes.replace_digests(call, batch.new_users)
     batch.draft.commit()
     return Adopted(epoch=offer.epoch, places=places)
 
@@ -53,6 +57,7 @@ class _Batch:
 
     def __init__(self, draft: Draft, zone: str, offer: Adopt) -> None:
         self.draft = draft
+        self.new_users: list[User] = []
         self._call = draft.call
         self._offer = offer
         self._suffix = "".join(char for char in zone[:32] if not char.isspace())
@@ -192,6 +197,7 @@ class _Batch:
             factor=offered.factor,
         )
         user.uid = self.draft.insert(user).oid
+        self.new_users.append(user)
         for group in groups:
             group.users.add(user.oid)
         return user.oid

@@ -11,11 +11,13 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
+from oned.model.accounts import protection
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import LDAP_DRIVER, OIDC_DRIVER, User
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
 from oned.model.common import sealing
+from oned.model.federation import membership
 from oned.model.federation.joining import Accounts, Entry, Inventory, Listing, Overview
 from oned.model.federation.messages import Fate
 from oned.model.tables import counters, zone_history
@@ -80,8 +82,11 @@ def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
 
     Raises:
         Failure: the zones differ and ``accounts`` does not resolve that, the plan has too many
-            accounts, or the zone's storage format is too old to store a plan.
+            accounts, the zone's storage format is too old to store a plan, or this zone protects
+            its credentials and a member cannot.
     """
+    if protection.is_on(call.reader):
+        _require_protection(call, overview)
     empty_plan = Plan(last_ids=last_ids(call))
     if accounts is Accounts.UNDECIDED and imported.is_former_slave(call.reader):
         return empty_plan  # The master's rows win, and its first snapshot reports the others.
@@ -117,6 +122,20 @@ def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
             f" {len(pending)}. Let it invite the other zones instead"
         )
     return Plan(last_ids=(own.users.last_id, own.groups.last_id), pending=tuple(pending))
+
+
+def _require_protection(call: Call, overview: Overview | None) -> None:
+    """Raise ``Failure`` unless all other zones of the federation can protect credentials."""
+    outdated = "the master"
+    if overview:
+        master, *slaves = overview.members
+        others = [zone for zone in slaves if not (overview.is_kin and zone.zone_id == call.zone_id)]
+        outdated = membership.describe_below([master, *others], membership.PROTECTION)
+    if outdated:
+        raise action_error(
+            "Nothing was changed: this zone protects its credentials, which the federation cannot"
+            f" do yet. Upgrade {outdated}, and see 'onezone level' there"
+        )
 
 
 def _is_earlier_copy(call: Call, own: Inventory, overview: Overview) -> bool:
@@ -289,7 +308,10 @@ class _Kind:
 def _differences(own: Entry, theirs: Entry) -> Iterator[str]:
     """Yield a phrase for each difference in an account's password, groups or enabled state."""
     if (own.driver, own.password) != (theirs.driver, theirs.password):
-        yield "password"
+        if own.driver != theirs.driver or not (own.is_salted or theirs.is_salted):
+            yield "password"
+        elif own.stamp != theirs.stamp:
+            yield "perhaps the password"
     if own.groups != theirs.groups:
         yield "groups"
     if own.is_enabled != theirs.is_enabled:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from oned.model.access import rules
 from oned.model.access.acl import Rule
 from oned.model.access.callers import ONEADMIN
-from oned.model.accounts import second_factors
+from oned.model.accounts import passwords, second_factors
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -104,7 +104,11 @@ def _of_user(old: User, new: User) -> Iterator[Meaning]:
     if old.enabled != new.enabled:
         yield Meaning("enabled" if new.enabled else "disabled", grants=new.enabled)
     if (old.driver, old.password) != (new.driver, new.password):
-        yield Meaning("another password", grants=True)
+        # Only slow hashing could tell a conversion from a change, so both count as granting.
+        is_same_form = passwords.is_slow_hash(old.password) == passwords.is_slow_hash(new.password)
+        is_changed = is_same_form or (old.driver, old.stamp) != (new.driver, new.stamp)
+        text = "another password" if is_changed else "password hashed in another way"
+        yield Meaning(text, grants=True)
     if old.template.get(TOKEN_PASSWORD) != new.template.get(TOKEN_PASSWORD):
         yield Meaning(f"another {TOKEN_PASSWORD}", grants=True)
     was, now = (

@@ -12,6 +12,7 @@ from typing import TypeVar
 import msgspec
 
 from oned.model.access.callers import USERS_GROUP
+from oned.model.accounts import passwords
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -30,6 +31,9 @@ T = TypeVar("T", bound=PoolObject)
 
 ADOPTED = "ADOPTED"
 """The attribute that identifies the original of an account which the master took from a zone."""
+
+_DIGESTED_FIELDS = 8
+"""How many fields of an ``Entry`` a ``digest`` covers. Digests are stored, so this is fixed."""
 
 _LAST_OF_FIRST: dict[type[PoolObject], int] = {
     User: 1,
@@ -116,6 +120,8 @@ def _entry(account: User | Group) -> Entry:
         *(account.oid, account.name, mark, origin and _hash(origin)),
         *(account.driver, _hash(account.password), account.enabled),
         (account.gid, *sorted(account.groups - {account.gid})),
+        is_salted=passwords.is_slow_hash(account.password),
+        stamp=account.stamp,
     )
 
 
@@ -126,4 +132,8 @@ def _hash(*values: object) -> str:
 
 def digest(inventory: Inventory) -> str:
     """Return a short hash of an inventory's objects, without its ID counters."""
-    return _hash(inventory.groups.entries, inventory.users.entries, inventory.others)
+    groups, users = (
+        [msgspec.structs.astuple(entry)[:_DIGESTED_FIELDS] for entry in listing.entries]
+        for listing in (inventory.groups, inventory.users)
+    )
+    return _hash(groups, users, inventory.others)

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from oned.config.kinds import HostPort
+from oned.constants import CREDENTIAL_MIGRATIONS
 from oned.model import activation
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import PROGRESS
@@ -79,15 +80,17 @@ def store(draft: Draft, new: Membership) -> None:
 
 
 def require_ready(call: Call) -> None:
-    """Raise ``Failure`` unless the zone supports federation, is active, and runs no data
-    migration.
+    """Raise ``Failure`` unless the zone supports federation, is active, and is fully upgraded.
+
+    The conversion of credentials is no obstacle: it may be waiting for a master that is lost.
     """
     call.require(membership.LEVEL, "Federation")
     activation.require_active(call.reader)
-    if unfinished := PROGRESS.find(call.reader, limit=1):
-        raise transient(
-            f"The data migration {unfinished[0].name} is running, try again", Code.ACTION
-        )
+    for unfinished in PROGRESS.find(call.reader):
+        if not unfinished.name.startswith(CREDENTIAL_MIGRATIONS):
+            raise transient(
+                f"The data migration {unfinished.name} is running, try again", Code.ACTION
+            )
 
 
 def require_master(call: Call) -> Epoch:

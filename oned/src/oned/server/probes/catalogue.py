@@ -77,7 +77,6 @@ def build(
         VmRecords(api.changes.services.observed),
         Restore(lambda: node.reader if is_readable() else None),
         Sealing(config.path),
-        # A follower that is still catching up would report an outdated state.
-        Credentials(lambda: node.reader if leads() and is_readable() else None),
+        Credentials(lambda: node.reader if node.core.initialised and is_readable() else None),
         MySQLCopy(node.store.mirror),
     ]

@@ -12,7 +12,7 @@ from oned.model.tables.entry import Reader
 
 
 class Credentials(Probe[None]):
-    """Reads the state of protection. ``reader`` returns None if this server should not report."""
+    """Reads the state of protection. ``reader`` returns None while there is no usable data."""
 
     name = "credentials"
 

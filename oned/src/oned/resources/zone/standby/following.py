@@ -23,6 +23,7 @@ from oned.constants import LEVEL
 from oned.fitness.clocks import is_future
 from oned.model import activation, standby, takeover
 from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import passwords
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -43,6 +44,7 @@ from oned.model.tables import (
 from oned.model.tables.entry import Reader, Statement, Value
 from oned.model.tables.row_changes import subject
 from oned.model.zones import Zone
+from oned.resources.accounts import password_hashes
 from oned.resources.zone.restores import copies
 
 _OWN_ATTRIBUTES = (
@@ -185,12 +187,18 @@ class _Replay:
 
         The unchanged ``body``, which comes from the primary, is saved in ``self.position``.
 
-        The standby's servers and its operator log in with the password of their own one_auth.
+        The standby's servers and its operator log in with the password of their own one_auth. It
+        gets a slow hash when the primary's does.
         """
         self.position = replace(self.position, admin=str(body))
         user = User.parse(str(body))
         own = self._call.view(User, ONEADMIN)
-        user.password = own.password
+        if password_hashes.has_digest(own) and passwords.is_slow_hash(user.password):
+            # With the same salt, equal passwords stay equal for ``succession.password_warning``.
+            hash_input = passwords.HashInput.salted_like(own.password, user.password)
+            (user.password,) = self._call.slow_hashes([hash_input])
+        else:
+            user.password = own.password
         user.driver = own.driver
         user.enabled = own.enabled
         return user.row()[2]

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 
 from oned.model import standby
 from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import passwords
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -87,8 +88,9 @@ def password_warning(reader: Reader, position: Standby) -> str:
     shared = User.parse(position.admin)
     if (own.driver, own.password) == (shared.driver, shared.password):
         return ""
+    differs = "may not be" if passwords.is_slow_hash(own.password) else "is not"
     return (
-        "From the promotion on, oneadmin has the federation's password, which is not the"
+        f"From the promotion on, oneadmin has the federation's password, which {differs} the"
         " standby's. Then put it into this zone's one_auth, or into the operator's Secret"
     )
 
