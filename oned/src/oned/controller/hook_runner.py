@@ -12,6 +12,8 @@ import structlog
 from oned.agent.protocol.hooks import Invocation, Outcome, not_run
 from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
+from oned.model.common import sealing
+from oned.model.tables import at_rest
 from oned.model.tables.orders import Target
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hooks import invocation, log, queue
@@ -91,6 +93,8 @@ class HookRunner:
         If storing fails, the outcome stays in memory, so that a retry does not run the command
         again.
         """
+        if self._changes.services.observed.lacks_key():
+            self._changes.read(sealing.zones_key)  # This raises, so the job waits for the key.
         if queued.oid not in self._unrecorded:  # A refused write must not repeat the command.
             await self._database.wait_until_mirrored()  # The command may query MySQL.
             self._unrecorded[queued.oid] = await self._run(hook, queued)
@@ -106,6 +110,8 @@ class HookRunner:
         refuse = partial(not_run, hook.template.get("COMMAND"))
         if job.is_oversized:
             return refuse("The event is too large to pass to a hook")
+        if at_rest.MARKER.fullmatch(job.arguments):
+            return refuse("The event was encrypted with a one_key that is lost")
         if hook.is_remote and not job.host:
             return refuse("The hook is REMOTE, but the event has no host")
         try:

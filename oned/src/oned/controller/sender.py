@@ -117,13 +117,13 @@ class Sender:
         """
         progress = self._progress[row.order["id"]] = Progress()
         if may_send(row, self._fenced.get(row.target.host)):
-            self._tasks.start(("order", name), partial(self._complete, row, progress))
+            self._tasks.start(("order", name), partial(self._complete, name, row, progress))
         else:
             self._tasks.cancel(("order", name))
             progress.output = f"Held back until {row.target.host} is no longer fenced"
             progress.is_unreachable = True
 
-    async def _complete(self, row: OpenOrder, progress: Progress) -> None:
+    async def _complete(self, name: str, row: OpenOrder, progress: Progress) -> None:
         """Send an order to its host, and commit the result.
 
         It first waits while the order is held back after a restore of the zone, and then for the
@@ -135,7 +135,7 @@ class Sender:
                 progress.output = reason
                 await asyncio.sleep(HELD_SECONDS)
             async with self._slot(row):
-                result = await self._result(row, progress)
+                result = await self._result(name, row, progress)
             await self._recorder.record(row, result)
         except Failure as failure:
             progress.output = failure.text
@@ -155,14 +155,15 @@ class Sender:
             return nullcontext()
         return self._copies.hold(row.target, self._changes.read(results.copy_account, row))
 
-    async def _result(self, row: OpenOrder, progress: Progress) -> Result:
+    async def _result(self, name: str, row: OpenOrder, progress: Progress) -> Result:
         """Send the host its firewall rules and an order, update ``progress``, and return the
         result.
 
         It retries without limit while the host is unreachable, because only the host can tell
         whether an order has failed.
         """
-        order = self._changes.read(results.decrypted, row.order)
+        order = self._changes.read(results.readable, name, row)
+        order = self._changes.read(results.decrypted, order)
 
         def note(line: str) -> None:
             """Show a line of the order's output as its progress.

@@ -21,6 +21,7 @@ from oned.constants import CREDENTIAL_MIGRATIONS, LEVEL
 from oned.fsck import objects
 from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import VM, Key, Object, Unreadable
+from oned.model.accounts import protection, stored_secrets
 from oned.model.tables import repairs
 from oned.model.tables.entry import Reader, Row
 from oned.model.tables.levels import FIRST, Level
@@ -207,4 +208,8 @@ class Content:
         where = " AND ".join(f"{column} = ?" for column in keys[: len(rows.key)])
         sql = f"SELECT * FROM {rows.table} WHERE {where} ORDER BY {', '.join(keys)}"
         current = self._reader.rows(sql, rows.key) if keys else []
+        if self.attribute(protection.ON.name):
+            current = stored_secrets.comparable(
+                rows.table, tuple(self._columns[rows.table]), current
+            )
         return Guard(rows.table, rows.key, repairs.digest(current))

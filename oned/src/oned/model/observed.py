@@ -38,6 +38,8 @@ class Observed:
     """Describes the lag on a standby's leader; empty on any other server."""
     key_file: Callable[[], AttributeCipher | None] = lambda: None
     """Reads this server's ``one_key``, which may be newer than the key that it has loaded."""
+    lacks_key: Callable[[], bool] = bool
+    """Returns True while this server cannot decrypt the zone's protected credentials."""
     peer_keys: Mapping[str, str] | None = None
     """The fingerprint of each peer's ``one_key``, or "" if it has none. None without a probe."""
 

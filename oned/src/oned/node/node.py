@@ -394,7 +394,7 @@ class Node:
         Raises:
             NotLeader: this server does not lead in ``term``, or its database has failed.
             MembershipPending: too few voters of ``configuration`` are reachable.
-            Busy: too many proposals are waiting.
+            Busy: too many proposals are waiting, or the key for its credentials is missing.
         """
         core = self._replica.core
         if not core.is_leading or core.term != term:
@@ -405,6 +405,7 @@ class Node:
             raise MembershipPending(
                 "too few voters would be reachable after this change: restore the others first"
             )
+        change = self.store.credentials.encrypted(change, self.reader)
         data = encode(change, self.observers.stamp()) if change.statements else b""
         done = self._proposals.add(data, configuration, term)
         self._steps.schedule()

@@ -44,6 +44,7 @@ from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
 from oned.server import (
     cloud_assembly,
+    credential_key,
     database,
     exporter,
     original_probe,
@@ -262,6 +263,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         call_channel=node.calls,
         keys=stored_settings.key_files(config, environment),
     )
+    credential_key.connect(store, api.changes.services, installed)
     api.add_route(original_probe.PATH, partial(original_probe.answer, node, archive=config.archive))
     follow_activation()
     cloud = cloud_assembly.build(node, api, config, environment, metrics)

@@ -8,7 +8,7 @@ database. The *zone level* is the version of the stored formats. A *snapshot* is
 replicated tables at one index. The *mirror* is an optional copy of those tables in MySQL.
 
 - the store: ``store``, ``reading``, ``writing``, ``applying``, ``purging``, ``replacing``,
-  ``recent_rows``, ``log_outline``
+  ``recent_rows``, ``log_outline``, ``credentials``
 - SQLite's files: ``engine``, ``durability_note``, ``inspection``, ``digests``
 - their content: ``schema``, ``tables``, ``levels``, ``records``, ``server_state``, ``bootstrap``
 - snapshots and backups: ``snapshot``, ``export``, ``backup``, ``sealed``, ``locations``,

@@ -13,6 +13,7 @@ from oned.model.tables.entry import STAMP_BYTES, Row, Stamp, Value, stamp_of
 from oned.model.tables.table import BY_KEY
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage import records
+from oned.storage.credentials import Credentials
 from oned.storage.engine import Connection, DriverError, Engine, translated
 from oned.storage.inspection import read_only
 from oned.storage.log_outline import LogOutline
@@ -25,10 +26,12 @@ class Reading:
 
     Attributes:
         state: the server's persistent state.
+        credentials: decrypts the rows that are read. Log entries are returned as stored.
         trouble: called in the reading thread when a read finds the database failed or damaged.
     """
 
     state: ServerState
+    credentials: Credentials
     trouble: Callable[[StorageError], object]
     _reader: Connection
     _writer: Connection
@@ -46,7 +49,7 @@ class Reading:
         uses_writer = sql in BY_KEY and self._writer_lock.acquire(blocking=False)
         try:
             connection = self._writer if uses_writer else self._reader
-            return self._recent.select(connection, sql, parameters)
+            return self.credentials.decrypted(self._recent.select(connection, sql, parameters))
         except DriverError as error:
             raise self._trouble(error) from error
         finally:
@@ -79,7 +82,7 @@ class Reading:
             connection = spare.pop() if spare else engine.connect()
             try:
                 cursor = connection.execute(sql, parameters)
-                yield from cursor
+                yield from self.credentials.decrypting(cursor)
             finally:
                 spare.append(connection)
                 if cursor is not None:

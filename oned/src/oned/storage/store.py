@@ -20,7 +20,9 @@ from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import (
     DatabaseDamaged,
 )
+from oned.model.pools.encryption import AttributeCipher
 from oned.storage import durability_note, records, server_state, tables
+from oned.storage.credentials import Credentials
 from oned.storage.durability_note import Note, NoteFile
 from oned.storage.engine import (
     DriverError,
@@ -28,6 +30,7 @@ from oned.storage.engine import (
     SQLiteEngine,
     translated,
 )
+from oned.storage.inspection import Frozen
 from oned.storage.mirror import START_SECONDS, Mirror
 from oned.storage.purging import PURGE_BYTES, Purging
 from oned.storage.recent_rows import RecentRows
@@ -76,6 +79,7 @@ class Store(Purging, Replacing):
         self._mirror = mirror
         self.table_versions = Counter(dict.fromkeys(tables.REPLICATED, 0))
         self.followed: frozenset[str] = frozenset()
+        self.credentials = Credentials()
         self.trouble = lambda _error: None
         self._open()
         if mirror is not None:
@@ -101,6 +105,7 @@ class Store(Purging, Replacing):
             self._reader = self._engine.connect()
             self._spare = []
             self.state = server_state.load(self._writer, self._sources)
+            self.credentials.follow(Frozen(self._writer))
             self._verify_log(self._note_file.previous)
             # Prove that the database is writable, and make everything that was read durable.
             with self._transaction():
@@ -163,6 +168,15 @@ class Store(Purging, Replacing):
         if last < state.applied:
             raise DatabaseDamaged(f"log entry {state.applied} is applied, and is missing")
         self._has_other_voters = self._others_vote()
+
+    def offer_key(self, key: AttributeCipher | None) -> bool:
+        """Use ``key`` for credentials if it is the zone's. Return True if that one was missing.
+
+        In that case, all caches of the tables are invalidated.
+        """
+        if is_recovered := self.credentials.offer(key):
+            self.table_versions.update(tables.REPLICATED.keys())
+        return is_recovered
 
     def close(self) -> None:
         """Close the database. Idempotent."""

@@ -12,6 +12,7 @@ from oned.errors import (
     DatabaseFailed,
     StorageError,
 )
+from oned.model.tables import at_rest
 from oned.raft.types import Entry
 from oned.raft.writes import Write
 from oned.storage import levels, records, server_state
@@ -23,6 +24,7 @@ from oned.storage.engine import (
     DriverError,
     translated,
 )
+from oned.storage.inspection import Frozen
 from oned.storage.mirror import Mirror
 from oned.storage.mirror_schema import Step
 from oned.storage.reading import Reading
@@ -152,6 +154,7 @@ class Writing(Reading):
         self._wal_bytes += size
         self._track_log(write)
         self.table_versions.update(applied.tables)
+        applied.rows = self.credentials.decrypted_changes(applied.rows)
         return applied
 
     def _track_log(self, write: Write) -> None:
@@ -208,8 +211,11 @@ class Writing(Reading):
         """Return a copy of the state ``after`` with the zone level (format version) now in the
         tables.
 
-        The current transaction may have changed that level.
+        The current transaction may have changed that level. It may also have changed the
+        protection of credentials or their key, so those are reloaded before any reader needs them.
         """
+        if self.credentials.follow(Frozen(self._writer)):
+            self.table_versions.update(at_rest.TABLES)
         return after._replace(level=levels.level(self._writer))
 
     def _save(self, after: ServerState) -> ServerState:

@@ -493,8 +493,9 @@ class Changes:
         call = decision.call
         if not call.changes:
             return None
+        is_replayed = call.replicates and self.services.is_read_only
         change = self.services.database.propose(
-            Change(call.changes), term=decision.term, configuration=call.configuration
+            Change(call.changes, is_replayed), term=decision.term, configuration=call.configuration
         )
         self._ids |= call.ids
         self._throttle.record(call.caller, decision.size)

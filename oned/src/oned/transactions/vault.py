@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -27,10 +27,14 @@ class Vault:
 
     Args:
         places: files that may hold it; the first usable one is taken.
+
+    Attributes:
+        reloaded: called with each key that is passed to ``use``.
     """
 
     def __init__(self, places: Sequence[Path]) -> None:
         """Remember the paths of the files that may hold the key. Nothing is read yet."""
+        self.reloaded: Callable[[AttributeCipher], None] = lambda _cipher: None
         self._places = places
         self._cipher: AttributeCipher | None = None
         self._has_warned = False
@@ -48,6 +52,7 @@ class Vault:
     def use(self, cipher: AttributeCipher) -> None:
         """Replace the key that was loaded, so that a corrected file needs no restart."""
         self._cipher = cipher
+        self.reloaded(cipher)
 
     def cipher(self) -> AttributeCipher | None:
         """Return the cached cipher, or None if no key file is usable.

@@ -8,7 +8,7 @@ stored encrypted with the current one, so that nothing has to be encrypted again
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import TypeVar
+from typing import NamedTuple, Self, TypeVar
 
 from oned.model.accounts import protection
 from oned.model.calls.call import Call
@@ -184,16 +184,32 @@ def zones_key(call: Call) -> AttributeCipher:
 def find_key(call: Call) -> AttributeCipher | None:
     """Return the zone's cipher, if this server has its key."""
     reader = call.reader
+    if reader.observed.lacks_key():  # Even if the file is back, this call has read markers.
+        return None
     # A server loads a key that the zone has just adopted only at its next check.
     return completed(reader, reader.cipher) or completed(reader, reader.observed.key_file())
 
 
 def completed(reader: Reader, cipher: AttributeCipher | None) -> AttributeCipher | None:
     """Return ``cipher`` extended by the zone's former keys; None if it lacks the current key."""
-    if cipher is None or not _fits(cipher, attributes.read(reader, _MARK)):
-        return None
-    former = attributes.read(reader, _FORMER)
-    return _with_former(cipher, former) if former else cipher
+    return cipher and KeyRows.read(reader).complete(cipher)
+
+
+class KeyRows(NamedTuple):
+    """The stored mark of the zone's key, and its encrypted former keys. Each may be None."""
+
+    mark: str | None
+    former: str | None
+
+    @classmethod
+    def read(cls, reader: Reader) -> Self:
+        return cls(attributes.read(reader, _MARK), attributes.read(reader, _FORMER))
+
+    def complete(self, cipher: AttributeCipher | None) -> AttributeCipher | None:
+        """Return ``cipher`` extended by the former keys; None if it does not fit the mark."""
+        if cipher is None or not _fits(cipher, self.mark):
+            return None
+        return _with_former(cipher, self.former) if self.former else cipher
 
 
 @lru_cache(maxsize=4)

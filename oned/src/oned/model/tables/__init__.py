@@ -13,6 +13,7 @@ counters       the last ID of each table
 attributes     the zone's named values, as in ``backup_report``, ``kept_leader`` and ``recognition``
 attached       data beside a user or group; ``series`` has a VM's history records and log
 orders         the work that hosts have yet to do
+at_rest        the tables that hold credentials, and the form of an encrypted one
 repairs        the fixes that ``oned.fsck`` proposes
 zone_history   identifies the zone's data across restores
 """

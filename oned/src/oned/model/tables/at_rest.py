@@ -1,19 +1,22 @@
 """Declares which tables hold credentials, and how an encrypted one is recognized.
 
-A zone that protects its credentials stores each as a *marker*: ``oned-sealed:``, the ciphertext in
-base64, and a full stop. ``oned.storage.credentials`` encrypts a change before it enters the log,
-and decrypts what is read. So other code sees a marker only if its key is missing or lost, or a
-client has sent one. Such a value must never be accepted as a credential.
+A zone that protects its credentials stores each as a *marker*: ``oned-sealed:``, its key's ID, the
+ciphertext in base64, and a full stop. ``oned.storage.credentials`` encrypts a change before it
+enters the log, and decrypts what is read. So other code sees a marker only if its key is missing or
+lost, or a client has sent one. Such a value must never be accepted as a credential.
 """
 
 from __future__ import annotations
 
 import re
 
-PREFIX = "oned-sealed:"
-CIPHERTEXT = r"([A-Za-z0-9_-]{23,}+)\."
-"""The pattern of what follows the prefix. It needs no escaping in XML, JSON or a URL's query."""
-MARKER = re.compile(PREFIX + CIPHERTEXT)
+STEM = "oned-sealed"
+PREFIX = f"{STEM}:"
+QUOTED_PREFIX = f"{STEM}!"
+"""Begins the stored form of a marker that a client has sent, which is never decrypted."""
+_CIPHERTEXT = r"([A-Za-z0-9_-]{23,}+)\."
+MARKER = re.compile(PREFIX + _CIPHERTEXT)
+MARKER_OR_QUOTED = re.compile(f"{STEM}[:!]{_CIPHERTEXT}")
 
 TABLES = (
     *("user_pool", "user_codes", "system_attributes", "federation_log"),
@@ -26,4 +29,4 @@ TABLES = (
 
 def is_sealed(text: str) -> bool:
     """Return True if ``text`` is or contains a marker, and so is unusable as a credential."""
-    return PREFIX in text and MARKER.search(text) is not None
+    return MARKER_OR_QUOTED.search(text) is not None

@@ -48,9 +48,14 @@ class Statement(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """The statements of one call, applied in one transaction or not at all."""
+    """The statements of one call, applied in one transaction or not at all.
+
+    Attributes:
+        is_replayed: a standby has copied them from its primary's log, with encrypted credentials.
+    """
 
     statements: tuple[Statement, ...] = ()
+    is_replayed: bool = False
 
     def __add__(self, other: Change) -> Change:
         return Change(self.statements + other.statements)

@@ -21,7 +21,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.slices import OBJECT, Steps
 from oned.model.federation import log
 from oned.model.federation.log import Branch
-from oned.model.tables import attributes
+from oned.model.tables import at_rest, attributes
 from oned.model.tables.levels import Level
 from oned.resources.federation import inventories
 
@@ -127,7 +127,8 @@ def end(draft: Draft) -> None:
         kept = {denials.of_token(login.token) for login in user.tokens} if user else set()
         if token.subject not in kept and (token.expires == NEVER or call.now < token.expires):
             digits = hashlib.sha256(f"{token.subject} {call.fresh}".encode()).hexdigest()[:16]
+            subject = denials.ALL_TOKENS if at_rest.is_sealed(token.subject) else token.subject
             draft.put(
-                DENIALS, Denial(token.uid, token.subject, token.name, f"t{digits}", call.caller.uid)
+                DENIALS, Denial(token.uid, subject, token.name, f"t{digits}", call.caller.uid)
             )
     draft.delete(attributes.ROWS, NAME)

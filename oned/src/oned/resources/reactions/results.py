@@ -5,14 +5,16 @@ An *order* is one action that the leader sends to a host. It is stored until its
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from oned.agent.protocol import TOKEN_FILE, Order, Result
+from oned.model.accounts import protection
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import sealing
 from oned.model.pools import xml
-from oned.model.tables import orders
+from oned.model.tables import at_rest, orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources import apps, images
 from oned.resources.datastores import repositories
@@ -24,10 +26,13 @@ from oned.resources.markets.model import App
 from oned.resources.reactions.fencing import jobs
 from oned.resources.vms.backups import transfer
 from oned.resources.vms.contextualization import gate_tokens
+from oned.resources.vms.domain import graphics
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
 
+_LOST_PASSWORD = re.compile(r'(?<=passwd=\\")' + at_rest.MARKER.pattern)
+"""An unreadable password of a console, in the domain's XML inside an order's JSON."""
 _FINISHERS = {Vm.KIND.root: engine.finish, Host.KIND.root: jobs.finish}
 _IMAGE_FINISHERS = {
     **dict.fromkeys(snapshots.PURPOSES, snapshots.finish),
@@ -75,6 +80,25 @@ def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
         return app.uid, call.load(images.Image, app.origin_id).datastore_id
     image = call.load(images.Image, row.oid)
     return image.uid, image.datastore_id
+
+
+def readable(call: Call, name: str, row: OpenOrder) -> Order:
+    """Return the order of the row ``name`` without encrypted credentials in its domain's XML.
+
+    ``row`` may have been read while the key was missing, and is then read again. A console's
+    password whose key is lost is replaced by a random one.
+
+    Raises:
+        Failure: the order has encrypted credentials, and this server still lacks the key.
+    """
+    if not at_rest.is_sealed(str(row.order)) or not protection.is_on(call.reader):
+        return row.order
+    sealing.zones_key(call)
+    stored = orders.ROWS.get(call.reader, name)
+    if stored and (current := OpenOrder.parse(stored.body)).order["id"] == row.order["id"]:
+        row = current
+    locked = _LOST_PASSWORD.sub(graphics.unknown_password(call), row.row(name).body)
+    return OpenOrder.parse(locked).order
 
 
 def decrypted(call: Call, order: Order) -> Order:

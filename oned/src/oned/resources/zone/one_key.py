@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from oned.model.accounts import protection
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, unauthorized
@@ -114,6 +115,9 @@ def _store(call: Call, cipher: AttributeCipher) -> None:
     with Draft(call) as draft:
         draft.put(attributes.ROWS, sealing.key_mark(cipher))
         draft.put(attributes.ROWS, sealing.former_keys(cipher))
+        if protection.is_on(call.reader):
+            # Every decision waits for this row, so none reads with one key and writes with another.
+            draft.overwrite(attributes.ROWS, protection.ON)
         if own := call.membership.credentials:
             resealed = certificates.resealed(own, cipher)
             draft.put(attributes.ROWS, replace(call.membership, credentials=resealed).row())

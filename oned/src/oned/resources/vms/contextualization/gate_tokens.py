@@ -15,6 +15,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.pools.encryption import KEY_LENGTH, AttributeCipher
+from oned.model.tables import at_rest
 from oned.model.tables.levels import Level
 from oned.resources.vms import callers
 from oned.resources.vms.model import Vm
@@ -72,6 +73,6 @@ def token(call: Call, vm: Vm) -> str:
 
 
 def _cipher(user: User) -> AttributeCipher | None:
-    """Return a cipher keyed with the user's TOKEN_PASSWORD, or None if that is too short."""
+    """Return a cipher for the user's TOKEN_PASSWORD, or None if it is short or unreadable."""
     key = user.template.get(TOKEN_PASSWORD)
-    return AttributeCipher(key) if len(key) >= KEY_LENGTH else None
+    return AttributeCipher(key) if len(key) >= KEY_LENGTH and not at_rest.is_sealed(key) else None

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from base64 import urlsafe_b64encode
+from hashlib import sha256
+
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes
+from oned.model.tables import at_rest
 from oned.resources.vms import bus_addresses
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.domain.device_xml import add, add_address
@@ -33,6 +37,8 @@ def build(domain: Domain) -> None:
     """Add the VM's VNC or SPICE console, video device and input devices to the domain."""
     if graphics := section(domain.vm, "GRAPHICS"):
         items = {**domain.defaults.vector("GRAPHICS"), **graphics}
+        if at_rest.is_sealed(items.get("PASSWD", "")):
+            items["PASSWD"] = unknown_password(domain.call)
         add(
             domain.devices,
             "graphics",
@@ -42,6 +48,12 @@ def build(domain: Domain) -> None:
         )
     _add_video(domain)
     _add_inputs(domain)
+
+
+def unknown_password(call: Call) -> str:
+    """Return a random password, which locks a console whose own password cannot be decrypted."""
+    digest = sha256(f"locked console {call.fresh}".encode()).digest()
+    return hardware.cut_password("VNC", urlsafe_b64encode(digest).decode())
 
 
 def finish(domain: Domain) -> None:

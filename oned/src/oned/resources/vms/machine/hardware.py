@@ -25,6 +25,7 @@ from uuid import UUID
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
+from oned.model.tables import at_rest
 from oned.model.tables.levels import Level
 from oned.resources.settings.vm_settings import fields
 from oned.resources.settings.vm_settings.defaults import PINNED
@@ -395,6 +396,8 @@ def _is_ps2_tablet(device: Mapping[str, str]) -> bool:
 
 def cut_password(console: str, text: str) -> str:
     """Return a password truncated to the bytes that a "VNC" or "SPICE" console uses."""
+    if at_rest.is_sealed(text):  # Its first bytes would be a password that everybody knows.
+        return text
     return text.encode()[: PASSWORD_BYTES.get(console)].decode(errors="ignore")
 
 

@@ -12,6 +12,7 @@ from typing import assert_never
 import msgspec
 from lxml import etree
 
+from oned.model.accounts import protection, stored_secrets
 from oned.model.accounts.quotas import GROUPS, USERS
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -85,6 +86,9 @@ def _holds(call: Call, guard: Guard) -> bool:
         guarded = table.find(
             call.reader, limit=None, **dict(zip(table.key, guard.key, strict=False))
         )
+    if protection.is_on(call.reader):  # onedb has seen the credentials encrypted.
+        layout = model.KIND.rows if model else DECLARED[guard.table]
+        guarded = stored_secrets.comparable(guard.table, layout.columns, guarded)
     return (
         bool(guarded) if guard.digest == repairs.EXISTS else repairs.digest(guarded) == guard.digest
     )
