@@ -318,6 +318,9 @@ class Engine:
     def sync(self) -> None:
         self._disk.sync()
 
+    def erase_wal(self) -> bool:
+        return True
+
     def checkpoint(self) -> bool:
         return True
 

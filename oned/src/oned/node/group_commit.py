@@ -268,6 +268,7 @@ class GroupCommit:
     async def purge(self) -> None:
         """Delete old log records, if there are any, in small batches between writes.
 
+        It also erases credentials that were stored before their protection.
         Does nothing if a purge is already running.
         """
         if self._purging:
@@ -275,19 +276,36 @@ class GroupCommit:
         self._purging, self._bytes_before_purge = True, self._replica.store.large_record_bytes
         try:
             with suppress(StorageError):  # recovery handles it
-                await self._purge(self._settings.limit_purge)
+                await self._purge(self._settings.limit_purge, self._settings.log_retention)
+                await self._erase_remnants()
         finally:
             if self.is_purge_behind:
                 self._steps.schedule()
             self._purging = False
 
-    async def _purge(self, limit: int) -> None:
-        """Delete up to ``limit`` log records beyond the retention, in batches between writes.
+    async def _erase_remnants(self) -> None:
+        """Once the zone's credentials are protected, erase their former values from this server.
+
+        Log records that the archive still needs delay this until a later purge.
+        """
+        store = self._replica.store
+        if self._status.state is not State.RUNNING or self._status.trouble is not None:
+            return
+        if (end := store.remnants_end()) is None:
+            return
+        await self._purge(self._settings.limit_purge, max(store.state.applied - end, 1))
+        if store.state.base_index >= end:
+            async with self._checkpointing:
+                if await self.exclusively(store.erase_remnants):
+                    _log.info("former credentials erased from the database's files")
+
+    async def _purge(self, limit: int, kept: int) -> None:
+        """Delete up to ``limit`` log records before the last ``kept``, in batches between writes.
 
         The Raft core's log is compacted to match.
         """
         store = self._replica.store
-        retention = store.retained(max(self._settings.log_retention, self._observers.unarchived()))
+        retention = store.retained(max(kept, self._observers.unarchived()))
         if not store.has_records_beyond(retention):
             return
         # Fix the end now, or the purge would chase new writes a few records at a time.

@@ -175,6 +175,9 @@ class Engine(Protocol):
         Return False if an open reader prevented a part of it from being copied.
         """
 
+    def erase_wal(self) -> bool:
+        """Checkpoint and zero the write-ahead log. Return False if a reader is using it."""
+
     def close(self) -> None: ...
     def put_aside(self, *, foreign: bool = False) -> Path:
         """Rename the closed database, and return its new path.
@@ -238,6 +241,7 @@ class SQLiteEngine:
         writer.execute("PRAGMA journal_mode=WAL")
         writer.execute("PRAGMA synchronous=NORMAL")
         writer.execute("PRAGMA wal_autocheckpoint=0")
+        writer.execute("PRAGMA secure_delete=ON")  # Debian's default: freed space is zeroed.
         writer.execute(f"PRAGMA journal_size_limit={WAL_BYTES}")
         self._checkpointer = self.connect()
         self._checkpointer.execute("PRAGMA synchronous=NORMAL")
@@ -372,6 +376,14 @@ class SQLiteEngine:
         # SQLite syncs only in the last checkpoint before a restart, for which writes have to wait.
         self._sync(self._data)
         return bool(frames == copied)
+
+    def erase_wal(self) -> bool:
+        """Checkpoint and zero the write-ahead log. Return False if a reader is using it."""
+        self._checkpointer.execute("PRAGMA busy_timeout=0")
+        is_busy, _, _ = self._checkpointer.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
+        self._sync(self._data)
+        self._preallocate_wal()
+        return not is_busy
 
     def close(self) -> None:
         """Close all connections and files. Idempotent."""

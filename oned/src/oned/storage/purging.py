@@ -1,8 +1,14 @@
-"""Deletes the oldest applied records of a store's log, in bounded steps."""
+"""Deletes the oldest applied records of a store's log, in bounded steps.
+
+Once a zone has protected its credentials, this also erases their *remnants*: the former values in
+old records, in unused parts of the database file, and in its write-ahead log.
+"""
 
 from __future__ import annotations
 
+from oned.model.accounts import protection
 from oned.raft.types import Index
+from oned.storage.engine import DriverError, translated
 from oned.storage.writing import PAGE, Writing
 
 PURGE_BYTES = 2 << 20
@@ -11,9 +17,54 @@ PURGE_BYTES = 2 << 20
 Deleting costs as much as writing: SQLite follows each record's pages, and may zero them.
 """
 
+VACUUM_BYTES = 32 << 20
+"""The most content for which the file is rebuilt to erase remnants. Writes wait meanwhile."""
+
 
 class Purging(Writing):
     """The part of a store that keeps its log short."""
+
+    _remnants_end: Index | None = None
+    _has_vacuumed = False
+
+    def remnants_end(self) -> Index | None:
+        """Return the index up to which to purge before ``erase_remnants``; None if that is not due.
+
+        The first call after the conversion only notes the index, so that followers have time to
+        fetch those records.
+        """
+        if not self.credentials.is_protected or self._read("PRAGMA user_version")[0][0]:
+            return None
+        noted = self._remnants_end
+        if noted is None and protection.state(self) is protection.State.PROTECTED:
+            self._remnants_end = Index(self.state.applied - 1)  # The log keeps one record.
+        return noted
+
+    def erase_remnants(self) -> bool:
+        """Rebuild a small database file, zero the write-ahead log, and record that in the file.
+
+        Return False if a reader has prevented it, so that it must be repeated. In a large file,
+        SQLite has only zeroed what was deleted, which can miss copies of rows that it has moved.
+        """
+        execute = self._writer.execute
+        try:
+            with self._writer_lock:
+                (size,) = execute(
+                    "SELECT (page_count - freelist_count) * page_size"
+                    " FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
+                ).fetchone()
+                if size <= VACUUM_BYTES and not self._has_vacuumed:
+                    self._has_vacuumed = True  # A full disk must not fail it again and again.
+                    execute("PRAGMA temp_store=MEMORY")
+                    execute("VACUUM")
+                    execute("PRAGMA temp_store=DEFAULT")
+                if not self._engine.erase_wal():
+                    return False
+        except (DriverError, OSError) as error:
+            raise translated(error, "erase former credentials") from error
+        with self._transaction():
+            execute("PRAGMA user_version=1")
+        return True
 
     def retained(self, retention: int) -> int:
         """How many applied records to keep: ``retention``, or fewer if they are large."""

@@ -1,0 +1,106 @@
+"""Real servers erase former credentials, and outlast a missing, replaced and lost one_key."""
+
+import re
+import time
+import xmlrpc.client
+from hashlib import sha256
+
+import pytest
+from lxml import etree
+
+from oned.cli.server import local_zone
+from oned.model.tables import at_rest
+from tests.oned.processes.local_zone import LocalZone
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
+
+CONSOLE_PASSWORD = "Zq9~hunt"
+VM = f'CPU=1 MEMORY=1 GRAPHICS=[TYPE=vnc, PASSWD="{CONSOLE_PASSWORD}"]'
+
+
+def until(check):
+    end = time.monotonic() + 60
+    while not check():
+        assert time.monotonic() < end, "not in time"
+        time.sleep(0.2)
+
+
+class Zone(LocalZone):
+    def attempt(self, method, *arguments, session=None, server=None):
+        with xmlrpc.client.ServerProxy((server or self.leader())["endpoint"]) as proxy:
+            return getattr(proxy.one, method)(session or self.session, *arguments)[:2]
+
+    def call(self, method, *arguments):
+        is_ok, answer = self.attempt(method, *arguments)
+        assert is_ok, answer
+        return answer
+
+    def accepts(self, token):
+        return {
+            self.attempt("user.info", -1, session=f"alice:{token}", server=server)[0]
+            for server in self.listed()
+        }
+
+    def stores(self, secret):
+        return any(secret.encode() in it.read_bytes() for it in self.directory.rglob("one.db*"))
+
+    def restart_with(self, key):
+        self.down()
+        (self.directory / "one_key").write_text(key)
+        self.up()
+
+
+@pytest.fixture
+def zone(tmp_path):
+    local_zone.LocalZone(tmp_path).prepare(2, base_port=None, election_timeout_ms=3000)
+    for config in tmp_path.glob("server-*/oned.conf"):
+        config.write_text(re.sub(r"RAFT ?= ?\[", "RAFT=[LOG_PURGE_TIMEOUT=1,", config.read_text()))
+    zone = Zone(tmp_path, 2)
+    try:
+        zone.up()
+        yield zone
+    finally:
+        zone.down()
+
+
+def test_the_life_of_the_key(zone):
+    key_file = zone.directory / "one_key"
+    zone.call("user.allocate", "alice", "her-password", "core", [])
+    token = zone.call("user.login", "alice", "", 3600, -1)
+    zone.call("host.allocate", "node", "dummy", "dummy", -1)
+    zone.call("datastore.update", 0, "TM_MAD=dummy", 1)
+    zone.call("vm.allocate", VM, False)
+    secrets = (token, CONSOLE_PASSWORD, sha256(b"her-password").hexdigest())
+    assert all(map(zone.stores, secrets))
+    until(lambda: zone.attempt("zone.protectcredentials", 0)[0])
+    until(lambda: not any(map(zone.stores, secrets)))
+    zone.call("vm.allocate", VM, False)
+    until(lambda: "<LCM_STATE>3<" in zone.call("vm.info", 1))
+    assert zone.call("vmpool.info", -2, -1, -1, -1).count(CONSOLE_PASSWORD) == 2
+    assert zone.accepts(token) == {True}
+
+    key_file.write_text("2" * 32)
+    zone.call("zone.adoptkey", 0, "", False)
+    assert zone.accepts(token) == {True}
+
+    zone.restart_with("3" * 32)
+    marker = etree.fromstring(zone.call("user.info", 2)).findtext("LOGIN_TOKEN/TOKEN")
+    assert at_rest.is_sealed(marker)
+    assert zone.accepts(token) == zone.accepts(marker) == {False}
+    assert "one_key" in zone.attempt("vm.allocate", VM, False)[1]
+    zone.call("user.update", 2, "A=1", 1)
+    zone.call("vm.action", "poweroff", 1)
+    until(lambda: "<STATE>8<" in zone.call("vm.info", 1))
+    key_file.write_text("2" * 32)
+    for server in zone.listed():
+        until(lambda at=server: CONSOLE_PASSWORD in zone.attempt("vm.info", 1, server=at)[1])
+    assert zone.accepts(token) == {True}
+
+    zone.restart_with("4" * 32)
+    zone.call("zone.adoptkey", 0, "", True)
+    assert zone.accepts(token) == zone.accepts(marker) == {False}
+    assert zone.accepts("her-password") == {True}
+    assert zone.accepts(zone.call("user.login", "alice", "", 3600, -1)) == {True}
+    zone.call("vm.action", "resume", 1)
+    until(lambda: "<LCM_STATE>3<" in zone.call("vm.info", 1))
+    assert not any(map(zone.stores, secrets))
