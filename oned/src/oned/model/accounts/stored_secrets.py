@@ -20,7 +20,7 @@ import msgspec
 
 from oned.model.accounts import passwords, services, users
 from oned.model.accounts.second_factors import SUNSTONE_SECRETS
-from oned.model.pools import markup
+from oned.model.pools import markup, xml
 from oned.model.pools.objects import MODELS
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import at_rest
@@ -99,7 +99,7 @@ def _matches(pattern: re.Pattern[str], text: str, hide: Hide, rule: _Rule = _who
 
 def _elements(path: BodyPath, body: str, hide: Hide, rule: _Rule = _whole) -> str:
     """Apply ``rule`` to the stored text of each childless element at ``path``."""
-    texts = filter(None, (markup.text_range(body, span) for span in path.spans(body)))
+    texts = filter(None, (xml.text_range(body, span) for span in path.spans(body)))
     return markup.spliced(body, [(start, end, rule(body[start:end], hide)) for start, end in texts])
 
 

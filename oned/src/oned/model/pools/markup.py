@@ -114,17 +114,6 @@ def _character(reference: re.Match[str]) -> str:
     )
 
 
-def text_range(body: str, span: Span) -> tuple[int, int] | None:
-    """Return the offsets of an element's stored text, inside its CDATA if it has that.
-
-    Return None if the element has children.
-    """
-    _, start, end, _ = span
-    if body.startswith(_OPEN, start) and body.endswith(_CLOSE, start, end):
-        return start + len(_OPEN), end - len(_CLOSE)
-    return None if "<" in body[start:end] else (start, end)
-
-
 def spliced(body: str, changes: Iterable[tuple[int, int, str]]) -> str:
     """Return the body with ranges replaced, each given as (start, end, new XML).
 

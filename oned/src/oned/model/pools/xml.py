@@ -42,6 +42,17 @@ def cdata(text: str) -> str:
     return f"<![CDATA[{text.replace(']]>', ']]]]><![CDATA[>')}]]>"
 
 
+def text_range(body: str, span: markup.Span) -> tuple[int, int] | None:
+    """Return the offsets of an element's stored text, inside its CDATA if it has that.
+
+    Return None if the element has children.
+    """
+    _, start, end, _ = span
+    if body.startswith("<![CDATA[", start) and body.endswith("]]>", start, end):
+        return start + len("<![CDATA["), end - len("]]>")
+    return None if "<" in body[start:end] else (start, end)
+
+
 def printable(text: str, length: int = 4000) -> str:
     """Return the first ``length`` characters of a host's text, made safe for a template value.
 
