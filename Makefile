@@ -115,8 +115,9 @@ bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.imp
 bench.federation = $(RUN) benchmarks.federation
 bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
 bench.metrics    = $(RUN) benchmarks.cloud_metrics
+bench.logins     = $(RUN) benchmarks.logins
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, outages, stability, scale, fleet, recovery, cloud, migration, firewall, import, federation, console, metrics or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, outages, stability, scale, fleet, recovery, cloud, migration, firewall, import, federation, console, metrics, logins or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)

@@ -10,6 +10,8 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from oned.model.accounts import passwords, users
+from oned.model.tables.entry import Change
 from oned.template import Template, Vector
 from tests.oned.api.conftest import Client
 from tests.oned.console.browser import describe, submit
@@ -71,6 +73,15 @@ async def test_a_new_password_needs_the_old_one_and_ends_the_login(admin, alice)
     assert (await alice.log_in("alice", "better")).ok
     await submit(admin, "user-password", 2, PASSWORD="reset", REPEATED="reset")
     assert (await alice.log_in("alice", "reset")).ok
+
+
+async def test_the_old_password_is_checked_against_a_slow_hash(alice, database):
+    user = users.by_name(database, "alice")
+    user.password = passwords.HashInput.seeded(user.password, "seed").compute()
+    database.apply(Change((user.update(),)))
+    new = {"PASSWORD": "better", "REPEATED": "better"}
+    assert (await submit(alice, "user-password", 2, CURRENT="wrong", **new))["field"] == "CURRENT"
+    assert (await submit(alice, "user-password", 2, CURRENT="secret", **new))["id"] == 2
 
 
 async def test_a_new_tenant_can_work_within_a_quota(admin, one):

@@ -13,6 +13,7 @@ readers           the tables as a decision sees them; ``row_locks`` queues confl
 reservations      reserves memory for large changes from a ``budget``, which ``shares`` divides
                   among users and groups; ``throttle`` limits the rate of large changes
 fair_scheduling   shares the event loop among users; ``slicing`` and ``templates`` pause long work
+hashing           computes slow password hashes in threads
 outbox            adds the jobs of hooks to a change
 feed              reports applied row changes to listeners, such as the ``problem_index``
 audit             adds an audit record to a change; ``audit_trimming`` deletes old records

@@ -125,7 +125,9 @@ class Hasher:
         """Deliver a thread's result or error, charge a wrong password, and start the next jobs."""
         now = work.get_loop().time()
         self._running -= 1
-        if (error := work.exception()) is None:
+        if work.cancelled():
+            _resolve(job, None)
+        elif (error := work.exception()) is None:
             self.computed += 1
             self.last_seconds = now - started
             if job.expected and not hmac.compare_digest(work.result(), job.expected):

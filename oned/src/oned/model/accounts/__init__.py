@@ -9,6 +9,7 @@ quotas           limits and usage; ``vlans`` limits the VLAN IDs that a group ma
 preferences      the attributes of users and groups that the server reads
 delegation       keeps delegated administrators from gaining rights
 disclosure       hides a user's secrets from other callers
+passwords        digests and slow hashes
 second_factors   TOTP and recovery codes
 denials          revocations that a federation's master zone has not stored yet
 services         the password of OpenNebula's own services

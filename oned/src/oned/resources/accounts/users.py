@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
-from oned.model.accounts import denials, disclosure, preferences
+from oned.model.accounts import denials, disclosure, passwords, preferences
 from oned.model.accounts import quotas as quota_state
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import (
@@ -224,6 +224,11 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
     _note_login(user)
     if password:
         _set_password(call, user, password)
+    elif user.driver == "server_cipher" and passwords.is_slow_hash(user.password):
+        call.warn(
+            "This service cannot log in yet, because a protected password is no key. Set one:"
+            f" oneuser passwd {oid} --sha256"
+        )
     save(call, user)
     return oid
 
