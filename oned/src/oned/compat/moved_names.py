@@ -44,6 +44,9 @@ NAMES = {
     ),
     "oned.api.dispatcher:UNKNOWN_METHOD": "oned.api.steps.answer:UNKNOWN_METHOD",
     "oned.api.ldap_logins:PATH": "oned.api.compat:LDAP_PATH",
+    "oned.api.logins.authenticator:open_cipher_token": (
+        "oned.api.logins.cipher_tokens:open_cipher_token"
+    ),
     "oned.api.logins.authenticator:seal_cipher_token": (
         "oned.api.logins.cipher_tokens:seal_cipher_token"
     ),
