@@ -249,7 +249,7 @@ SLOW = (
         (
             *_files("tests/oned/processes", "shared_addresses shared_backup_problem shared_causes"),
             *_files("tests/oned/processes", "shared_clocks shared_disks shared_dns"),
-            *_files("tests/oned/processes", "shared_floating_ip shared_problems"),
+            *_files("tests/oned/processes", "admin_reset shared_floating_ip shared_problems"),
         ),
         needs=("network tools", "MariaDB"),
     ),

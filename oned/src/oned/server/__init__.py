@@ -14,5 +14,6 @@ Begin with ``daemon``, which runs the process, and ``assembly``, which wires its
 - ``enrolment`` joins servers and renews certificates, and ``moves`` changes their addresses
 - ``archiver`` writes the log's archive, and ``standby`` replays another zone's
 - ``sealing`` collects and restores the keys and settings in encrypted backups
+- ``admin_reset`` restores oneadmin's login
 - ``probes`` checks the server's health, and ``exporter`` provides metrics of hosts and VMs
 """

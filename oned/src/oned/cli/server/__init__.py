@@ -10,6 +10,7 @@ rotating      ``pki rotate``
 draining      ``drain``
 leading       ``while-leading``
 moving        ``move``
+resetting     ``reset-admin``
 local_*       ``zone`` and ``demo``, which run a local zone
 onedb         the commands of ``onedb``
 backup_check  verifies a backup with a temporary server

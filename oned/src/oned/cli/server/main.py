@@ -157,6 +157,19 @@ def drain(config_path: Path, seconds: float) -> int:
     return EXIT_FAILURE
 
 
+@oned.command("reset-admin")
+@config_option
+@click.option("--second-factor", is_flag=True, help="Also remove oneadmin's second factors")
+def reset_admin(config_path: Path, *, second_factor: bool) -> None:
+    """Give oneadmin the password in this server's one_auth, and delete its tokens.
+
+    It needs no login. Run it on a running server, as that server's account or as root.
+    """
+    from oned.cli.server import resetting  # noqa: PLC0415
+
+    resetting.reset_admin(*settings(config_path), removes_factor=second_factor)
+
+
 @oned.command("while-leading", context_settings={"allow_interspersed_args": False})
 @config_option
 @click.argument("command", nargs=-1, required=True)

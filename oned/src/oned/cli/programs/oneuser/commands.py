@@ -23,6 +23,8 @@ from oned.cli.toolkit.resource import GROUP, USER, CommandError
 from oned.cli.toolkit.tables import ListOptions, Table
 
 if TYPE_CHECKING:
+    from lxml.etree import _Element
+
     from oned.cli.toolkit.session import Session
 
 CORE = "core"
@@ -202,10 +204,13 @@ def key(_session: Session, key: str | None) -> None:
 def passwdsearch(
     session: Session, *, driver: str, password: str, as_csv: bool, as_xml: bool
 ) -> None:
-    """List the users of a driver who have this password, as it is stored."""
+    """List the users of a driver who have this password, as it is stored.
+
+    A SHA-256 also finds salted hashes, which takes up to 0.1 s for each user.
+    """
     pool = session.pool(USER)
     for user in pool.findall("USER"):
-        if (user.findtext("AUTH_DRIVER"), user.findtext("PASSWORD")) != (driver, password):
+        if user.findtext("AUTH_DRIVER") != driver or not _has_password(user, password):
             pool.remove(user)
     if as_xml:
         from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (as in ``programs``)
@@ -214,6 +219,16 @@ def passwdsearch(
         return
     options = ListOptions(columns=("ID", "NAME", "AUTH", "PASSWORD"), csv=as_csv)
     echo(Table(PROGRAM.columns).render(pool.findall("USER"), options))
+
+
+def _has_password(user: _Element, wanted: str) -> bool:
+    """Return True if the user's PASSWORD is ``wanted``, or a salted hash of that digest."""
+    from oned.model.accounts import passwords  # noqa: PLC0415 (loads OpenSSL)
+
+    stored = user.findtext("PASSWORD") or ""
+    if passwords.is_slow_hash(stored) and passwords.is_digest(wanted):
+        return passwords.HashInput.salted_like(wanted, stored).compute() == stored
+    return stored == wanted
 
 
 def _password(given: str | None, *, read_file: bool, sha256: bool) -> str:
