@@ -9,7 +9,7 @@ import json
 import time
 
 from aiohttp import web
-from joserfc import jwt
+from joserfc import jws
 from joserfc.jwk import ECKey
 from yarl import URL
 
@@ -31,7 +31,9 @@ class Provider:
     def __init__(self):
         self.key, self.codes, self.asked = ECKey.generate_key("P-256"), {}, []
         self.claims, self.described, self.userinfo, self.answers = {}, {}, {}, {}
-        self.sign = lambda claims: jwt.encode({"alg": "ES256"}, claims, self.key)
+        self.sign = lambda claims: jws.serialize_compact(
+            {"alg": "ES256"}, json.dumps(claims), self.key
+        )
         self.is_awake = asyncio.Event()
         self.is_awake.set()
 

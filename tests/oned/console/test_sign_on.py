@@ -7,7 +7,6 @@ import base64
 import json
 import time
 import xmlrpc.client
-from dataclasses import replace
 
 import pytest
 from aiohttp import web
@@ -19,9 +18,7 @@ from structlog.testing import capture_logs
 from oned.api import oidc_logins
 from oned.api.logins.oidc import provider as client
 from oned.config import parse_config
-from oned.config.oidc import OidcSettings
 from oned.console import sign_on
-from oned.model.accounts import users
 from oned.model.standby import Standby
 from oned.model.tables import attributes
 from oned.model.tables.entry import Change
@@ -30,50 +27,13 @@ from oned.resources.zone.restores import copies
 from oned.server.probes.identity_providers import OpenId
 from tests.oned.api.conftest import ONEADMIN, Client
 from tests.oned.console import openid
-from tests.oned.console.browser import Browser, submit
+from tests.oned.console.browser import submit
 from tests.oned.console.openid import begin, finish
+from tests.oned.console.signing_on import carol, config, log_in, provider, settings, user
+
+__all__ = ["carol", "config", "log_in", "provider", "settings", "user"]  # fixtures
 
 DEV, OPS = 100, 101
-
-
-@pytest.fixture
-async def provider():
-    provider = openid.Provider()
-    await provider.start()
-    yield provider
-    await provider.stop()
-
-
-@pytest.fixture
-def settings():
-    return {}
-
-
-@pytest.fixture
-def config(config, provider, settings, tmp_path):
-    (file := tmp_path / "client").write_text(f"{openid.SECRET}\n")
-    return replace(config, oidc=OidcSettings(provider.issuer, client_secret_file=file, **settings))
-
-
-@pytest.fixture
-async def carol(admin, one):
-    for name in ("dev", "ops"):
-        await one("group.update", await one("group.allocate", name), f"OIDC_GROUP={name}", 1)
-    return Browser(admin.http, admin.origin.rpartition(":")[2])
-
-
-@pytest.fixture
-def log_in(carol, provider):
-    async def run(**claims):
-        provider.claims = claims
-        return await finish(carol, await begin(carol, provider))
-
-    return run
-
-
-@pytest.fixture
-def user(database):
-    return lambda name="carol": users.by_name(database.reader, name)
 
 
 def api_of(browser, session):

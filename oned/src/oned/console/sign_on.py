@@ -155,11 +155,12 @@ class SignOn:
         facts["reason"] = failure.text
         error = failure.code.name
         services.audit.login(name, address, via="console", way=WAY, error=error, facts=facts)
-        if name or failure.code is not Code.AUTHENTICATION:
-            return failure
-        return provider_users.refusal(f"{failure.text}. {refusals.for_page(facts)}")
+        lacks_account = not name and failure.code is Code.AUTHENTICATION
+        if lacks_account or isinstance(failure, provider_users.NotEntitled):
+            return provider_users.refusal(f"{failure.text}. {refusals.for_page(facts)}")
+        return failure
 
-    async def _person(self, identity: str, user_claims: claims.Claims) -> Person:
+    async def _person(self, identity: str, user_claims: Claims) -> Person:
         """Return the person whom verified claims describe.
 
         Raises:

@@ -110,7 +110,9 @@ def is_complete(claims: Claims, settings: OidcSettings) -> bool:
 def user_name(claims: Claims, settings: OidcSettings) -> str:
     """Return the name for a new account; "" if it is missing or an email marked as unverified."""
     name = value_of(claims, settings.user_claim)
-    return name if isinstance(name, str) and not _is_unverified(claims, settings.user_claim) else ""
+    if not isinstance(name, str) or _is_unverified(claims, settings.user_claim):
+        return ""
+    return name.encode(errors="replace").decode()  # JSON allows lone surrogates; UTF-8 does not.
 
 
 def groups(claims: Claims, settings: OidcSettings) -> frozenset[str]:

@@ -69,7 +69,8 @@ def describe(reader: Reader, settings: OidcSettings, verified: Claims) -> _Facts
         facts["map_commands"] = [command for command in commands if command]
     identity = provider_users.identity(settings.issuer, verified["sub"])
     if provider_users.find(reader, identity) is None:
-        facts |= _account_commands(reader, identity, claims.user_name(verified, settings))
+        account = provider_users.account_name(claims.user_name(verified, settings))
+        facts |= _account_commands(reader, settings, identity, account)
     return facts
 
 
@@ -104,16 +105,16 @@ def _claim_names(members: Claims, depth: int) -> Iterator[str]:
             yield name
 
 
-def _account_commands(reader: Reader, identity: str, name: str) -> _Facts:
-    """Return the commands that give an account to a person whose ``name`` is taken or invalid.
+def _account_commands(reader: Reader, settings: OidcSettings, identity: str, name: str) -> _Facts:
+    """Return the commands that create or link an account for a person who has none.
 
     The result is empty if a sign-on can create the account. Linking is never proposed for oneadmin
     or a service's account. ``identity`` is percent-encoded, so it contains no quote.
     """
-    with suppress(Failure):
-        provider_users.check(reader, provider_users.Person(identity, name, frozenset()))
+    is_free = _is_free(reader, identity, name)
+    if is_free and (settings.groups_claim or settings.default_group):
         return {}
-    new_name = _unique_name(name, identity)
+    new_name = name if is_free and _PLAIN_NAME.fullmatch(name) else _unique_name(name, identity)
     facts: _Facts = {"create_command": f"oneuser create {new_name} '{identity}' --driver oidc"}
     user = users.by_name(reader, one_line(name))
     if user and user.oid != ONEADMIN and user.driver in _DRIVERS_OF_PEOPLE:
@@ -125,6 +126,13 @@ def _account_commands(reader: Reader, identity: str, name: str) -> _Facts:
             " A name proves nothing: first confirm the subject with the owner of the account"
         )
     return facts
+
+
+def _is_free(reader: Reader, identity: str, name: str) -> bool:
+    """Return True if ``name`` is valid for a new account, and no other account has it."""
+    with suppress(Failure):
+        return not provider_users.check(reader, provider_users.Person(identity, name, frozenset()))
+    return False
 
 
 def _map_command(reader: Reader, claimed: str) -> str:
