@@ -29,7 +29,7 @@ _RECORDS = [BodyPath(KIND, it) for it in ("LOGIN_TOKEN/SERIAL", "STAMP", "DENIED
 _SUNSTONE = {
     it: BodyPath(KIND, f"TEMPLATE/{'|'.join(SUNSTONE_VECTORS)}/{it}") for it in SUNSTONE_SECRETS
 }
-_MASK = "****"
+MASK = "****"
 _SHOWN_LENGTH = 7
 _LONG_TOKEN_LENGTH = 32
 
@@ -53,7 +53,7 @@ def without_factors(body: str) -> str:
     """
     for name, path in _SUNSTONE.items():
         if path.may_be_in(body) and path.texts(body):
-            body = path.rewrite(body, f"<{name}>{xml.cdata(_MASK)}</{name}>")
+            body = path.rewrite(body, f"<{name}>{xml.cdata(MASK)}</{name}>")
     return body
 
 
@@ -83,7 +83,7 @@ def abbreviated(token: str) -> str:
 
     That is its start and a mask, or "" for a token that is too short to show a part of it.
     """
-    return token[:_SHOWN_LENGTH] + _MASK if len(token) >= _LONG_TOKEN_LENGTH else ""
+    return token[:_SHOWN_LENGTH] + MASK if len(token) >= _LONG_TOKEN_LENGTH else ""
 
 
 def full_token(user: User, text: str) -> str:
@@ -132,7 +132,7 @@ def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:
         stored = old.vector(name)
         if vector and stored:
             masked = [
-                item for item in SUNSTONE_SECRETS if vector.get(item) == _MASK and item in stored
+                item for item in SUNSTONE_SECRETS if vector.get(item) == MASK and item in stored
             ]
             if masked:
                 new.remove(name)

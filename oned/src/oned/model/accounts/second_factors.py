@@ -33,6 +33,11 @@ SUNSTONE_SECRET = "TWO_FACTOR_AUTH_SECRET"  # noqa: S105  # the name of an attri
 SUNSTONE_SECRETS = (SUNSTONE_SECRET, f"TMP_{SUNSTONE_SECRET}")
 """The second is there during an enrolment."""
 WEBAUTHN = "WEBAUTHN_CREDENTIALS"
+SUNSTONE_ITEMS = (*SUNSTONE_SECRETS, WEBAUTHN)
+SUNSTONE_PATHS = tuple(
+    f"{vector}/{item}" for vector in SUNSTONE_VECTORS for item in (SUNSTONE_SECRET, WEBAUTHN)
+)
+"""Where a user's template holds enrolled factors."""
 
 VERIFIED = "v"
 """Begins the serial of a token that was made while its user's password could not make one."""
@@ -51,12 +56,17 @@ def _in_sunstone(user: User, item: str) -> str:
     return next((vector[item] for vector in vectors if vector and vector.get(item)), "")
 
 
+def is_factor(text: str) -> bool:
+    """Return True if one of Sunstone's items is neither blank nor an empty list of keys."""
+    return not _NO_WEBAUTHN.fullmatch(text)
+
+
 def has_one(user: User) -> bool:
     """Whether a user has a factor of any kind, even one that cannot be checked here."""
     return bool(
         user.factor.secret
         or _in_sunstone(user, SUNSTONE_SECRET)
-        or not _NO_WEBAUTHN.fullmatch(_in_sunstone(user, WEBAUTHN))
+        or is_factor(_in_sunstone(user, WEBAUTHN))
     )
 
 

@@ -9,6 +9,7 @@ Begin reading at ``resource``, and then ``verbs``.
 verbs          info, lists, update, rename and delete; ``ownership`` has chmod, chown and locks
 lists          selects the objects of a list; ``joins`` adds ID sets to their XML
 checks         validates templates; ``restrictions`` compares restricted attributes
+guards         keeps the protective attributes that an update omits
 sealing        encrypts and decrypts secret attributes
 references     resolves the objects that a template names; ``dangling`` warns of unusable ones
 acting         creates objects for other users; ``authorship`` tracks who wrote privileged values

@@ -153,7 +153,7 @@ class Resource(Generic[T]):
         self_id: resolves the id -1 to the caller's own object; None if -1 has no meaning.
         delete_blocker: why an object cannot be deleted now; None when it can.
         cascade: further changes for ``delete``. The object's ACL rules are always removed.
-        before_update: checks or completes the new template, for example with hidden attributes.
+        before_update: checks or completes the new template.
         normalize_template: normalizes the object once it has the new template.
         after_update: runs next, with the call and the former template; it may refuse the update.
         quota: reads the usage for an owner and object id, and returns a check of the final object.

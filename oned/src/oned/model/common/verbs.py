@@ -40,6 +40,7 @@ from oned.model.common import (
     authorship,
     checks,
     dangling,
+    guards,
     joins,
     lists,
     ownership,
@@ -243,6 +244,7 @@ def register_update(
 
     ``right`` computes the required right, instead of ``resource.update_right``.
     """
+    kept = guards.BY_TYPE.get(resource.kind.type, ())
 
     def update(call: Call, oid: int, given: TemplateArgument, how: int) -> Steps[None]:
         """Replace an object's template or, if ``how`` is APPEND, merge into it, and store it.
@@ -251,7 +253,7 @@ def register_update(
         runs the ``UPDATED`` callbacks.
 
         Restricted attributes that an ordinary user omits are kept, even in a replacement. That does
-        not apply to restricted items inside vectors.
+        not apply to restricted items inside vectors. Omitted ``guards`` are kept for every caller.
         """
         required = right(call, "update") if right else resource.update_right
         target = call.load_authorized(resource.model, oid, required)
@@ -267,6 +269,7 @@ def register_update(
             new.merge(added)
         resource.schema.tidy(new, target.template)
         _keep_restricted(call, resource.kind, new, target.template)
+        guards.keep(call, kept, target.oid, target.template, new)
         resource.before_update(call, target, new)
         path = _changed_restricted(call, resource, target.template, new)
         if path:

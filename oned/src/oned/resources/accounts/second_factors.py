@@ -20,7 +20,7 @@ from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import DELETED, Draft, save
 from oned.model.calls.failures import action_error, unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, integer, string
-from oned.model.common import verbs
+from oned.model.common import restrictions, verbs
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.accounts import revocations
@@ -33,6 +33,10 @@ PAUSE_SECONDS, PAUSE_MAX_SECONDS = 5, 3600
 _DIGESTS = re.compile(rf"[0-9a-f]{{64}}( [0-9a-f]{{64}}){{0,{factors.RECOVERY_CODES - 1}}}")
 _SECRET = re.compile("[A-Z2-7]{32}")
 _CODE_MAX = 64
+_USE_CONSOLE = (
+    "Remove your own second factor in the web console. If it is lost, ask an administrator; for"
+    " oneadmin, run on a server: oned reset-admin --second-factor"
+)
 
 
 class Verdict(IntEnum):
@@ -110,6 +114,22 @@ def check_requirement(call: Call, group: Group, new: Template) -> None:
     """
     if factors.is_required_by(new) and not factors.is_required_by(group.template):
         _require_level(call, factors.REQUIRED)
+
+
+def check_own_change(call: Call, user: User, new: Template) -> None:
+    """Refuse an API call in which oneadmin changes Sunstone's factors while it needs its factor.
+
+    Other users who need a factor cannot reach the API with their password alone.
+    """
+    caller = call.caller
+    if not caller.uid == user.oid == ONEADMIN or caller.service or caller.via == "console":
+        return
+    is_changed = any(
+        restrictions.values(new, path) != restrictions.values(user.template, path)
+        for path in factors.SUNSTONE_PATHS
+    )
+    if is_changed and factors.has_one(user) and factors.is_required(call.reader, user):
+        raise unauthorized(caller.uid, _USE_CONSOLE)
 
 
 def _require_level(call: Call, feature: str) -> None:
@@ -220,12 +240,12 @@ def _spend(call: Call, code: str) -> int:
 def _reset(call: Call, oid: int) -> int:
     """Remove a user's second factors, including Sunstone's, and return ``oid``.
 
-    If there was one, the user's console logins end. Only oneadmin may reset their own outside the
-    console.
+    If there was one, the user's console logins end. Users can reset their own only in the console,
+    which has asked for a code. This includes oneadmin, whose password the API always accepts.
     """
-    is_own = oid == call.caller.uid != ONEADMIN
+    is_own = oid == call.caller.uid
     if is_own and call.caller.via != "console":
-        raise unauthorized(oid, "Remove your own second factor in the web console")
+        raise unauthorized(oid, _USE_CONSOLE)
     user = call.load_authorized(User, oid, Right.MANAGE if is_own else Right.ADMIN)
     _require_level(call, "Resetting a second factor")
     if factors.has_one(user):
@@ -239,7 +259,7 @@ def remove_from(user: User) -> None:
     user.factor = Factor()
     for name in factors.SUNSTONE_VECTORS:
         if vector := user.template.vector(name):
-            gone = (*factors.SUNSTONE_SECRETS, factors.WEBAUTHN)
+            gone = factors.SUNSTONE_ITEMS
             user.template.remove(name)
             if kept := {item: value for item, value in vector.items() if item not in gone}:
                 user.template.add(name, Vector(kept))

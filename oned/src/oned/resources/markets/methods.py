@@ -39,10 +39,8 @@ def _check_places(call: Call, new: Template, old: Template, *also: str) -> None:
 def _before_update(call: Call, market: Marketplace, new: Template) -> None:
     """Complete a marketplace's ``new`` template, and refuse changes that need an administrator.
 
-    If ``new`` lacks MARKET_MAD, or the S3 keys that the caller cannot see, the current values are
-    copied in.
+    If ``new`` lacks MARKET_MAD, the current value is copied in.
     """
-    keys.keep_hidden(call, new, market.template)
     driver = new.get("MARKET_MAD") or market.market_mad
     new.set("MARKET_MAD", driver)
     _check_places(call, new, market.template, "MARKET_MAD")

@@ -14,10 +14,11 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, verbs
+from oned.model.common import checks, footprint, guards, verbs
 from oned.resources.networks import (
     attributes,
     definitions,
+    filtering,
     leases,
     links,
     overlaps,
@@ -28,7 +29,7 @@ from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import Lease, Range
-from oned.template import Vector, types
+from oned.template import Attribute, Template, Vector, types
 from oned.template.schema import Fault
 
 
@@ -125,7 +126,8 @@ def _update(draft: Draft, network: Network, given: TemplateArgument) -> None:
             continue
         changed.add(target.id)
         kept = reservations.link_attributes(target.attributes) if network.is_reservation else {}
-        definitions.update(draft.call, network, target, Vector({**kept, **vector}))
+        items = _with_guards(draft.call, network, target, {**kept, **vector})
+        definitions.update(draft.call, network, target, items)
         editor = LeaseEditor.of(draft, network.oid, target)
         if target.size <= editor.highest():
             raise internal_error(
@@ -135,6 +137,23 @@ def _update(draft: Draft, network: Network, given: TemplateArgument) -> None:
             )
         if editor.cursor() >= target.size:
             editor.move_cursor(0)
+
+
+def _with_guards(call: Call, network: Network, target: Range, items: dict[str, str]) -> Vector:
+    """Return a range's new ``items`` plus the guards that they omit, and warn about those."""
+    old, new = (
+        Template.stored(Attribute(name, text) for name, text in values.items())
+        for values in (target.attributes, items)
+    )
+    is_tagged = (
+        network.vlan_id or network.template.get("VLAN_TAGGED_ID") or new.get("VLAN_TAGGED_ID")
+    )
+    kept = guards.of_range(
+        has_groups=bool(filtering.group_ids(network.template)),
+        is_trunk=network.vn_mad == "ovswitch" and not is_tagged,
+    )
+    guards.keep(call, kept, network.oid, old, new)
+    return Vector(items | new.pick(guard.path for guard in kept))
 
 
 def _remove(draft: Draft, network: Network, range_id: int, force: bool = False) -> None:

@@ -43,16 +43,12 @@ _GROUP_USES = (KEEP, KEEP, KEEP, 1, KEEP, KEEP, KEEP, KEEP, KEEP)
 def _complete(call: Call, network: Network, new: Template) -> None:
     """Prepare an update's template ``new``, so that resending the original changes nothing.
 
-    Removes AR and an unchanged NAME. Restores omitted SECURITY_GROUPS and EXPLICIT_ACCESS, and a
-    reservation's inherited settings.
+    Removes AR and an unchanged NAME. Restores a reservation's inherited settings.
     """
     definitions.check_repeated(call, network, new)
     new.remove("AR")
     if new.values("NAME") == [network.name] and "NAME" not in network.template:
         new.remove("NAME")
-    for name in ("SECURITY_GROUPS", attributes.EXPLICIT_ACCESS):
-        if name not in new and (kept := network.template.get(name)):
-            new.set(name, kept)
     if not network.is_closed:
         _check_closing(call, new)
     if network.is_reservation:

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error, unauthorized
-from oned.model.common import checks, sealing, verbs
+from oned.model.common import checks, guards, sealing, verbs
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.vms import attributes, bus_addresses, domain
@@ -38,8 +38,8 @@ _IGNORED_SHOWN = 10
 def update(run: Run, given: Template, *, appends: bool) -> None:
     """Apply the machine settings, CONTEXT and BACKUP_CONFIG in ``given`` to ``run.vm``.
 
-    They replace the VM's, or are merged into them if ``appends``. An omitted CONTEXT or
-    BACKUP_CONFIG stays. Raises ``Failure`` for an invalid or restricted change.
+    They replace the VM's, or are merged into them if ``appends``. An omitted CONTEXT, BACKUP_CONFIG
+    or console password stays. Raises ``Failure`` for an invalid or restricted change.
     """
     call = run.call
     vm = run.vm
@@ -56,6 +56,7 @@ def update(run: Run, given: Template, *, appends: bool) -> None:
     # The items of a GRAPHICS without a console were never checked.
     checks.validate(attributes.VM, merged, old.spec, new=Fault.VALUE)
     hardware.check_password(merged, old.spec)
+    guards.keep(call, guards.OF_MACHINE, vm.oid, shown, merged)
 
     if (config := given.vector(backups.NAME)) is not None:
         backups.update(call, vm, config, appends=appends)

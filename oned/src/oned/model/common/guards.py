@@ -1,0 +1,217 @@
+"""Declares the attributes that an update keeps if it omits them, and restores them.
+
+A *guard* is an attribute that protects something, such as a second factor or a spoofing filter. It
+ends only when an update names it, for example with an empty value. Secrets that the caller cannot
+read are kept in the same way, because a client could not send them back.
+
+Some attributes are left out on purpose. GROUP_DN, OIDC_GROUP, SAFE_DIRS and VM_USE_OPERATIONS grant
+access, so omitting them must revoke it. RESTRICTED_DIRS and KEEP_LAST have safe defaults. Terraform
+reads RANDOM_PASSWD back, and would never converge if it were kept.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.callers import Caller
+from oned.model.accounts import preferences
+from oned.model.accounts import second_factors as factors
+from oned.model.accounts.disclosure import MASK, TOKEN_PASSWORD
+from oned.model.calls.call import Call
+from oned.model.common import restrictions
+from oned.template import Template, Vector, types
+
+
+@dataclass(frozen=True, slots=True)
+class Update:
+    """The template of the object ``oid`` before and after an update."""
+
+    caller: Caller
+    oid: int
+    old: Template
+    new: Template
+    default_umask: int = 0
+
+    def stored(self, path: str) -> str:
+        """Return the old value of ``NAME`` or ``VECTOR/ITEM``, or "" if there is none."""
+        values = restrictions.values(self.old, path)
+        return next((value for value in values if isinstance(value, str)), "")
+
+
+@dataclass(frozen=True, slots=True)
+class Guard:
+    """An attribute that an update keeps if it omits it.
+
+    Attributes:
+        path: ``NAME`` or ``VECTOR/ITEM``.
+        applies: is given the update and the path, and returns False if the stored value protects
+            nothing, or if the omission is how a known client removes it.
+        companions: attributes that it needs in order to work. They are kept with it.
+        is_quiet: it is kept without a warning, because clients routinely omit it.
+        placeholder: a value that stands for the stored one, because that is hidden.
+    """
+
+    path: str
+    applies: Callable[[Update, str], bool] = lambda _update, _path: True
+    companions: tuple[str, ...] = ()
+    is_quiet: bool = False
+    placeholder: str | None = None
+
+
+def keep(call: Call, guards: Iterable[Guard], oid: int, old: Template, new: Template) -> None:
+    """Copy the ``guards`` that ``new`` omits from ``old``, and add warnings to the call's reply."""
+    update = Update(call.caller, oid, old, new, call.config.default_umask)
+    for guard in guards:
+        if restore(update, guard) and not guard.is_quiet:
+            name = guard.path.rpartition("/")[2]
+            call.warn(
+                f'{guard.path} is kept, although it was omitted. To remove it, set {name} = ""'
+            )
+
+
+def restore(update: Update, guard: Guard) -> bool:
+    """Copy a guard to ``update.new`` if that omits it, or has its placeholder.
+
+    Returns True if an omitted guard was restored.
+    """
+    if not (stored := update.stored(guard.path)):
+        return False
+    values = restrictions.values(update.new, guard.path)
+    if values and values[0] == guard.placeholder:
+        _set(update.new, guard.path, stored)
+    if any(isinstance(value, str) for value in values) or not guard.applies(update, guard.path):
+        return False
+    _set(update.new, guard.path, stored)
+    for name in guard.companions:
+        if name not in update.new and name in update.old:
+            update.new.set(name, update.old.values(name)[0])
+    return True
+
+
+def _set(template: Template, path: str, text: str) -> None:
+    """Set ``NAME`` or ``VECTOR/ITEM`` in a template, creating the vector if needed."""
+    name, _, item = path.partition("/")
+    template.set(name, Vector({**(template.vector(name) or {}), item: text}) if item else text)
+
+
+def _is_on(update: Update, path: str) -> bool:
+    """Return True unless the stored value is a spelling of NO."""
+    return not types.is_off(update.stored(path))
+
+
+def _is_factor_dropped(update: Update, path: str) -> bool:
+    """Return True if the item holds a second factor, and this is not Sunstone removing it.
+
+    Sunstone acts through a service account. To remove a factor, it sends the vector back without
+    the factor, and otherwise unchanged.
+    """
+    name = path.partition("/")[0]
+    before, after = (
+        {key: text for key, text in (vector or {}).items() if key not in factors.SUNSTONE_ITEMS}
+        for vector in (update.old.vector(name), update.new.vector(name))
+    )
+    is_removal = bool(update.caller.service) and before == after and _changes_only(update, name)
+    return factors.is_factor(update.stored(path)) and not is_removal
+
+
+def _is_strict_umask_dropped(update: Update, path: str) -> bool:
+    """Return True if the umask is stricter than the default, and this is not ``oneuser umask``.
+
+    OpenNebula's command resets the umask by sending the rest of the template back unchanged.
+    """
+    default = update.default_umask
+    umask = preferences.umask(update.old, default)
+    is_reset = TOKEN_PASSWORD in update.new and _changes_only(update, path)
+    return umask != default and umask & default == default and not is_reset
+
+
+def _changes_only(update: Update, name: str) -> bool:
+    """Return True if all attributes other than ``name`` are the same before and after."""
+    others = {*update.old.names(), *update.new.names()} - {name}
+    return all(update.old.values(other) == update.new.values(other) for other in others)
+
+
+def _opens_trunk(update: Update, _path: str) -> bool:
+    """Return True if an administrator leaves an Open vSwitch network without any VLAN tags.
+
+    Its ports would carry all VLANs. The same update is refused for other users.
+    """
+    is_switch = update.old.get("VN_MAD") == update.new.get("VN_MAD") == "ovswitch"
+    names_tags = "AUTOMATIC_VLAN_ID" in update.new or bool(update.new.get("VLAN_TAGGED_ID"))
+    return update.caller.is_admin and is_switch and not names_tags
+
+
+def _opens_console(update: Update, _path: str) -> bool:
+    """Return True if the VM keeps a console, and the update does not name RANDOM_PASSWD."""
+    graphics = update.new.vector("GRAPHICS") or Vector()
+    has_console = graphics.get("TYPE", "").upper() not in ("", "NONE")
+    return has_console and "RANDOM_PASSWD" not in graphics
+
+
+def _is_tenant(update: Update, _path: str) -> bool:
+    """Return True if the caller is no administrator."""
+    return not update.caller.is_admin
+
+
+def _is_other_tenant(update: Update, _path: str) -> bool:
+    """Return True if the caller is neither an administrator nor the updated user."""
+    return not update.caller.is_admin and update.caller.uid != update.oid
+
+
+_FILTERS = (Guard("FILTER_IP_SPOOFING", _is_on), Guard("FILTER_MAC_SPOOFING", _is_on))
+_NETWORK = (Guard("EXPLICIT_ACCESS", _is_on), *_FILTERS, Guard("VLAN_ID", _opens_trunk))
+_ADMIN_OPERATIONS = Guard("VM_ADMIN_OPERATIONS")
+_FENCE_DEVICE = ("FENCE_IP", "FENCE_USERNAME", "FENCE_PASSWORD", "FENCE_OPTIONS")
+
+USER_SECRETS = (
+    Guard(TOKEN_PASSWORD, _is_other_tenant, is_quiet=True),
+    *(
+        Guard(f"{vector}/{item}", lambda _update, _path: False, is_quiet=True, placeholder=MASK)
+        for vector in factors.SUNSTONE_VECTORS
+        for item in factors.SUNSTONE_SECRETS
+    ),
+)
+"""What ``disclosure`` hides. It is restored first, so that other guards compare real values."""
+
+BY_TYPE: Mapping[ObjectType, tuple[Guard, ...]] = {
+    ObjectType.USER: (
+        *USER_SECRETS,
+        Guard("UMASK", _is_strict_umask_dropped),
+        *(Guard(path, _is_factor_dropped) for path in factors.SUNSTONE_PATHS),
+        _ADMIN_OPERATIONS,
+    ),
+    ObjectType.GROUP: (
+        Guard(factors.REQUIRED, _is_on),
+        Guard(preferences.USER_QUOTA, lambda update, _: preferences.user_quota(update.old) >= 0),
+        _ADMIN_OPERATIONS,
+    ),
+    ObjectType.NET: (*_NETWORK, Guard("SECURITY_GROUPS", is_quiet=True)),
+    ObjectType.VNTEMPLATE: _NETWORK,
+    ObjectType.HOST: (Guard("FENCE_AGENT", companions=_FENCE_DEVICE),),
+    ObjectType.IMAGE: (Guard("READONLY", _is_on), Guard("PERSISTENT_TYPE")),
+    ObjectType.MARKETPLACE: (
+        Guard("ACCESS_KEY_ID", _is_tenant, is_quiet=True),
+        Guard("SECRET_ACCESS_KEY", _is_tenant, is_quiet=True),
+    ),
+}
+"""The guards of each resource's method ``update``."""
+
+OF_MACHINE = (Guard("GRAPHICS/PASSWD", _opens_console),)
+"""The guards of ``one.vm.updateconf``."""
+
+
+def of_range(*, has_groups: bool, is_trunk: bool) -> list[Guard]:
+    """Return the guards of ``one.vn.update_ar``.
+
+    Args:
+        has_groups: the network has security groups, so those of the range only allow more traffic.
+        is_trunk: without a VLAN_ID, the range's ports would carry all VLANs.
+    """
+    guards = list(_FILTERS)
+    if not has_groups:
+        guards.append(Guard("SECURITY_GROUPS"))
+    if is_trunk:
+        guards.append(Guard("VLAN_ID", lambda update, _: update.caller.is_admin))
+    return guards
