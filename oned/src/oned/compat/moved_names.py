@@ -123,6 +123,7 @@ NAMES = {
     "oned.model.access.acl:insert": "oned.model.access.rules:insert",
     "oned.model.access.rules:Rules.to_xml": "oned.compat.members:rules_xml",
     "oned.model.access.rules:delete": "oned.compat.retired:delete_rules",
+    "oned.model.accounts.disclosure:keep_hidden": "oned.compat.hidden_secrets:keep_of_user",
     "oned.model.accounts.disclosure:shows_tokens_of_another": (
         "oned.compat.retired:shows_tokens_of_another"
     ),
@@ -219,6 +220,7 @@ NAMES = {
     "oned.resources.images.model:refuse_unsupported": (
         "oned.resources.images.attributes:check_level"
     ),
+    "oned.resources.markets.keys:keep_hidden": "oned.compat.hidden_secrets:keep_of_market",
     "oned.resources.networks.addresses:LATER": "oned.compat.retired:LATER",
     "oned.resources.networks.addresses:RANGES_MAX": (
         "oned.resources.networks.definitions:RANGES_MAX"

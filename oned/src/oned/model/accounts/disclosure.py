@@ -14,7 +14,6 @@ from oned.model.accounts.second_factors import SUNSTONE_SECRETS, SUNSTONE_VECTOR
 from oned.model.accounts.users import KIND, NEVER, User
 from oned.model.pools import markup, xml
 from oned.model.pools.paths import BodyFields, BodyPath
-from oned.template import Template, Vector
 
 TOKEN_PASSWORD = "TOKEN_PASSWORD"  # noqa: S105  # the name of an attribute
 
@@ -115,25 +114,3 @@ def audited_credentials(caller: Caller, oid: int, body: str) -> tuple[object, ..
     if oid == caller.uid and driver != "server_cipher":
         return ()
     return oid, password, _SIGNING.text(body), *_TOKENS.texts(body)
-
-
-def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:
-    """Restore hidden secrets from ``old`` in ``new``, the updated template of the user ``oid``.
-
-    This covers second factors that are still masked, and a missing TOKEN_PASSWORD if the caller is
-    neither that user nor an administrator. Otherwise a caller who sends back an edited template
-    would erase them.
-    """
-    secret = old.get(TOKEN_PASSWORD)
-    if secret and not caller.is_admin and oid != caller.uid and not new.get(TOKEN_PASSWORD):
-        new.set(TOKEN_PASSWORD, secret)
-    for name in SUNSTONE_VECTORS:
-        vector = new.vector(name)
-        stored = old.vector(name)
-        if vector and stored:
-            masked = [
-                item for item in SUNSTONE_SECRETS if vector.get(item) == MASK and item in stored
-            ]
-            if masked:
-                new.remove(name)
-                new.add(name, Vector({**vector, **{item: stored[item] for item in masked}}))

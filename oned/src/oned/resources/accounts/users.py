@@ -24,8 +24,8 @@ from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
-from oned.resources.accounts import memberships, revocations
-from oned.template import Template, types
+from oned.resources.accounts import memberships, revocations, second_factors
+from oned.template import types
 
 PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", LDAP_DRIVER, "saml"})
 """Drivers whose users may change their own password (AUTH_MAD_CONF)."""
@@ -65,11 +65,6 @@ def _readable(call: Call, oid: int, body: str) -> str:
     return disclosure.shown(call.caller, oid, denials.body_with(call.reader, oid, body))
 
 
-def _keep_hidden(call: Call, user: User, new: Template) -> None:
-    """Copy into ``new`` the secrets of the user's template that the caller could not see."""
-    disclosure.keep_hidden(call.caller, user.oid, user.template, new)
-
-
 RESOURCE: Resource[User] = Resource(
     noun="user",
     model=User,
@@ -79,7 +74,7 @@ RESOURCE: Resource[User] = Resource(
     self_id=lambda call: call.caller.uid,
     delete_blocker=_delete_blocker,
     cascade=_leave_groups,
-    before_update=_keep_hidden,
+    before_update=second_factors.check_own_change,
     quota=at_most(BODY_MAX),
     show=_readable,
     side_table=Limits(quota_state.USERS),

@@ -35,16 +35,6 @@ def shown(call: Call, _oid: int, body: str) -> str:
     return market.body()
 
 
-def keep_hidden(call: Call, new: Template, old: Template) -> None:
-    """Copy the keys that ``new`` lacks from ``old``, unless the caller is an administrator.
-
-    Other callers cannot see the keys, and would lose them by replacing the template.
-    """
-    for name in () if call.caller.is_admin else KEYS:
-        if name not in new and old.get(name):
-            new.set(name, old.get(name))
-
-
 def sealed(draft: Draft, market: Marketplace, name: str = "") -> Bucket:
     """Return the marketplace's bucket (or bucket ``name``) with encrypted keys, safe to store."""
     template = market.template.copy()

@@ -141,8 +141,9 @@ def umask(session: Session, identities: str, mask: str | None) -> None:
 
     def change(user: int) -> None:
         """Set UMASK in the user's template, or remove it if no mask was given."""
+        # Without a mask, it is emptied first: the server keeps a strict one that is only omitted.
+        session.call("one.user.update", user, template_text(("UMASK", mask or "")), 1)
         if mask:
-            session.call("one.user.update", user, template_text(("UMASK", mask)), 1)
             return
         # Imported late: help needs no XML parser.
         from oned.cli.toolkit.documents import shown_as_template  # noqa: PLC0415

@@ -1,0 +1,181 @@
+"""An update keeps the guards that it omits, until it names them."""
+
+from contextlib import closing
+from dataclasses import replace
+
+import pytest
+
+from oned.model.accounts.groups import Group
+from oned.model.accounts.second_factors import has_one
+from oned.model.accounts.users import User
+from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import guards
+from oned.resources.hosts.model import Host
+from oned.resources.images.model import Image
+from oned.resources.networks.model import Network
+from oned.resources.vms.model import Vm
+from oned.template import Template
+from onezone_operator.fixtures import attributes as fixture_attributes
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
+from tests.oned.resources.support.inventory import Inventory
+
+REPLACE, APPEND = 0, 1
+SECRET = "TWO_FACTOR_AUTH_SECRET=MFRGGZDFMZTWQ2LK"
+SUNSTONE = replace(ALICE, service="serveradmin")
+OBJECTS = {
+    "user": (User, ALICE.uid),
+    "group": (Group, 1),
+    "vn": (Network, 0),
+    "host": (Host, 0),
+    "image": (Image, 2),
+}
+
+
+@pytest.fixture
+def zone():
+    with closing(Inventory()) as inventory:
+        yield inventory
+
+
+def update(zone, noun, text, how, caller=ONEADMIN):
+    """Update the test's object of this kind, and return its new template."""
+    model, oid = OBJECTS[noun]
+    link = "VN_MAD=ovswitch BRIDGE=br0 " if noun == "vn" else ""
+    zone(caller, f"one.{noun}.update", oid, TemplateArgument.parse(link + text), how)
+    return model.load(zone, oid).template
+
+
+@pytest.mark.parametrize(
+    ("noun", "name", "value", "is_kept"),
+    [
+        ("user", "UMASK", "377", True),
+        ("user", "UMASK", "002", False),
+        ("user", "VM_ADMIN_OPERATIONS", "terminate", True),
+        ("user", "VM_USE_OPERATIONS", "terminate", False),
+        ("group", "REQUIRE_SECOND_FACTOR", "yes", True),
+        ("group", "REQUIRE_SECOND_FACTOR", "NO", False),
+        ("group", "USER_QUOTA", "0", True),
+        ("group", "VM_ADMIN_OPERATIONS", "terminate", True),
+        ("group", "GROUP_DN", "staff", False),
+        ("group", "OIDC_GROUP", "staff", False),
+        ("vn", "FILTER_IP_SPOOFING", "YES", True),
+        ("vn", "FILTER_MAC_SPOOFING", "YES", True),
+        ("vn", "FILTER_MAC_SPOOFING", "NO", False),
+        ("vn", "VLAN_ID", "7", True),
+        ("host", "FENCE_AGENT", "fence_ipmilan", True),
+        ("image", "READONLY", "YES", True),
+        ("image", "PERSISTENT_TYPE", "IMMUTABLE", True),
+    ],
+)
+def test_what_protects_is_kept_and_what_grants_is_not(zone, noun, name, value, is_kept):
+    update(zone, noun, f"{name}={value}", APPEND)
+    for text, how in (("NOTE=a", REPLACE), ("NOTE=a", REPLACE), (f"{name}=[]", APPEND)):
+        assert update(zone, noun, text, how).get(name) == (value if is_kept else "")
+    assert not update(zone, noun, f'{name}=""', APPEND).get(name)
+    assert not update(zone, noun, "NOTE=a", REPLACE).get(name)
+
+
+def test_the_warning_says_how_to_remove_a_guard(zone):
+    call = new_call(zone, ONEADMIN)
+    old = Template.parse(f"FIREEDGE=[{SECRET}]")
+    guards.keep(call, guards.BY_TYPE[User.KIND.type], 2, old, Template())
+    (warning,) = call.warnings
+    assert warning.endswith('To remove it, set TWO_FACTOR_AUTH_SECRET = ""')
+
+
+@pytest.mark.parametrize("vector", ["FIREEDGE", "SUNSTONE"])
+@pytest.mark.parametrize("factor", [SECRET, "WEBAUTHN_CREDENTIALS=key"])
+def test_a_factor_outlasts_all_but_sunstones_own_removal(zone, vector, factor):
+    update(zone, "user", f"{vector}=[{factor}]", APPEND)
+    for text, how, caller in (
+        ("NOTE=a", REPLACE, SUNSTONE),
+        (f"{vector}=plain", APPEND, ALICE),
+        (f"{vector}=[]", APPEND, ONEADMIN),
+        (f"{vector}=[SCHEME=dark]", APPEND, SUNSTONE),
+        (f"{vector}=[SCHEME=dark]", APPEND, ALICE),
+    ):
+        update(zone, "user", text, how, caller)
+        assert has_one(User.load(zone, ALICE.uid)), text
+    template = update(zone, "user", f"{vector}=[SCHEME=dark]", APPEND, SUNSTONE)
+    assert dict(template.vector(vector)) == {"SCHEME": "dark"}
+
+
+@pytest.mark.parametrize(
+    ("items", "caller"), [("", SUNSTONE), ('TWO_FACTOR_AUTH_SECRET=""', ALICE)]
+)
+def test_a_factor_that_is_its_vectors_only_item_can_be_removed(zone, items, caller):
+    update(zone, "user", f"FIREEDGE=[{SECRET}]", APPEND)
+    update(zone, "user", f"FIREEDGE=[{items}]", APPEND, caller)
+    assert not has_one(User.load(zone, ALICE.uid))
+
+
+def test_opennebulas_command_resets_a_strict_umask(zone):
+    template = update(zone, "user", "UMASK=377 TOKEN_PASSWORD=key", APPEND)
+    template.remove("UMASK")
+    assert "UMASK" not in update(zone, "user", template.to_text(), REPLACE)
+
+
+def test_a_fence_device_stays_and_goes_with_its_agent(zone):
+    device = "FENCE_AGENT=fence_ipmilan FENCE_IP=192.0.2.1 FENCE_PASSWORD=x FENCE_OPTIONS=[PLUG=1]"
+    before = update(zone, "host", device, REPLACE)
+    assert update(zone, "host", "FENCE_OPTIONS=[PLUG=1]", REPLACE) == before
+    assert "FENCE_PASSWORD" not in update(zone, "host", 'FENCE_AGENT=""', REPLACE)
+
+
+@pytest.mark.parametrize(
+    ("network", "name", "value", "is_kept"),
+    [
+        ("", "FILTER_IP_SPOOFING", "YES", True),
+        ("", "FILTER_IP_SPOOFING", "NO", False),
+        ("", "SECURITY_GROUPS", "0", False),
+        ('SECURITY_GROUPS=""', "SECURITY_GROUPS", "0", True),
+        ("", "VLAN_ID", "7", True),
+        ("VLAN_ID=5", "VLAN_ID", "7", False),
+    ],
+)
+def test_the_guards_of_an_address_range(zone, network, name, value, is_kept):
+    def has_it_after(item):
+        zone(ONEADMIN, "one.vn.update_ar", 0, TemplateArgument.parse(f"AR=[AR_ID=0, {item}]"))
+        return name in Network.load(zone, 0).ranges[0].attributes
+
+    update(zone, "vn", network, APPEND)
+    assert has_it_after(f"{name}={value}")
+    assert has_it_after("SIZE=8") == is_kept
+    assert not has_it_after(f'{name}=""')
+
+
+@pytest.mark.parametrize("password", ["PASSWD=secret", "RANDOM_PASSWD=YES"])
+@pytest.mark.parametrize("end", ['TYPE=VNC, PASSWD=""', "TYPE=VNC, RANDOM_PASSWD=NO", "TYPE=NONE"])
+def test_a_console_keeps_its_password(zone, password, end):
+    def password_after(items):
+        text = TemplateArgument.parse(f"GRAPHICS=[{items}]")
+        zone(ALICE, "one.vm.updateconf", vm.oid, text, REPLACE)
+        return (Vm.load(zone, vm.oid).spec.vector("GRAPHICS") or {}).get("PASSWD")
+
+    vm = zone.vm(f"GRAPHICS=[TYPE=VNC, {password}]")
+    assert password_after("TYPE=VNC, KEYMAP=de") == vm.spec.vector("GRAPHICS")["PASSWD"]
+    assert not password_after(end)
+
+
+def test_oneadmins_password_does_not_remove_its_factor(zone):
+    def append(noun, text):
+        zone(ONEADMIN, f"one.{noun}.update", 0, TemplateArgument.parse(text), APPEND)
+
+    append("user", f"FIREEDGE=[{SECRET}]")
+    append("group", "REQUIRE_SECOND_FACTOR=YES")
+    append("user", "FIREEDGE=[SCHEME=dark]")
+    for text in ('FIREEDGE=[TWO_FACTOR_AUTH_SECRET=""]', f"SUNSTONE=[{SECRET}AA]"):
+        with pytest.raises(Failure, match="web console"):
+            append("user", text)
+    append("group", "REQUIRE_SECOND_FACTOR=NO")
+    with pytest.raises(Failure, match="web console"):
+        zone(ONEADMIN, "one.user.resetfactor", 0)
+    zone(replace(ONEADMIN, via="console"), "one.user.resetfactor", 0)
+    assert not has_one(User.load(zone, 0))
+
+
+def test_the_operator_knows_which_attributes_to_empty():
+    declared = [guard for of_type in guards.BY_TYPE.values() for guard in of_type]
+    names = {guard.path for guard in declared if "/" not in guard.path and not guard.is_quiet}
+    assert names == fixture_attributes.GUARDS
