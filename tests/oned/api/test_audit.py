@@ -53,6 +53,8 @@ async def test_a_change_and_its_record_are_one_entry(trail, database):
     record = await trail.last()
     assert database.applied == before + 1
     assert record.pop("time") >= time.strftime("%Y-%m-%dT%H:%M:%SZ", started)
+    ann = {"type": "user", "id": 2, "name": "ann"}
+    group = {"type": "group", "id": 0, "name": "oneadmin"}
     assert record == {
         "id": 3,
         "user": "oneadmin",
@@ -63,7 +65,11 @@ async def test_a_change_and_its_record_are_one_entry(trail, database):
         "address": "127.0.0.1",
         "call": "one.user.addgroup",
         "outcome": "success",
-        "objects": [{"type": "user", "id": 2, "owner": 2}, {"type": "group", "id": 0, "owner": -1}],
+        "objects": [ann | {"owner": 2}, group | {"owner": -1}],
+        "changes": [
+            ann | {"values": {"groups": {"added": [group]}}},
+            group | {"values": {"users": {"added": [ann]}}},
+        ],
         "parameters": {"group_id": 0},
     }
 
@@ -193,8 +199,8 @@ async def test_refusals_on_the_other_paths(trail):
     ]
 
 
-async def test_no_method_puts_a_secret_or_a_template_into_a_record(trail, logged):
-    registry, secret = trail.server.internals.registry, "NAME=n A=hush-hush"
+async def test_no_method_puts_a_secret_into_a_record(trail, logged):
+    registry, secret = trail.server.internals.registry, "NAME=n KEY=hush-hush"
     others = {Type.INT: 99, Type.LONG: 99, Type.BOOLEAN: False, Type.INTEGERS: []}
     methods = [registry.get(it) for it in registry.names() if it.startswith("one.")]
     methods = [it for it in methods if it.writes and Type.STRING in {p.type for p in it.parameters}]

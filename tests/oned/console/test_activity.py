@@ -135,7 +135,10 @@ async def test_an_open_page_gets_new_records_and_a_deleted_object_has_no_name(ad
 
 @pytest.mark.parametrize(
     ("form", "objects"),
-    [("vm-create", [{"type": "template", "id": 0, "owner": 0}]), ("zone-transfer", [])],
+    [
+        ("vm-create", [{"type": "template", "id": 0, "owner": 0, "name": "private"}]),
+        ("zone-transfer", []),
+    ],
 )
 async def test_a_refused_form_names_the_kind_of_its_id(alice, one, monkeypatch, form, objects):
     await one("template.allocate", "NAME=private")
@@ -169,3 +172,12 @@ async def test_a_failure_stays_listed_after_the_error_is_cleared(admin, one, vm,
         await one("vm.action", "terminate", vm)
     assert await listed(admin, group="failed") == [(None, "Boot: The disk is missing", "web")]
     assert (await admin.view(view="recent-activity"))["data"]["failures"] == []
+
+
+async def test_a_deleted_users_promotion_is_found_by_name(admin, one):
+    uid = await one("user.allocate", "carol", "secret", "core")
+    await one("user.addgroup", uid, 0)
+    await one("user.delete", uid)
+    _, promotion, _ = (await admin.view(view="activity", search="carol"))["data"]["rows"]
+    assert (promotion["user"], promotion["former_name"]) == ("oneadmin", "carol")
+    assert promotion["changes"][0].startswith(f"user carol ({uid}): became an administrator")

@@ -6,6 +6,7 @@ import xmlrpc.client
 import pytest
 
 from oned.api.steps.request import Envelope
+from oned.model.audit import sentences
 from oned.resources.federation import differences, shared
 from oned.transactions.fair_scheduling import Work
 from tests.oned.federation.scenarios import ALICE, add_user, scenario
@@ -26,6 +27,7 @@ async def test_the_master_records_a_forwarded_call_with_its_zone_and_address(wor
     (record,) = (await trail(master))[before[0] :]
     assert (record["call"], record["address"]) == ("one.group.allocate", "127.0.0.9")
     assert record["from_zone"] == slave.services.zone_id
+    assert (record["changes"][0]["name"], record["changes"][0]["event"]) == ("shop", "created")
     assert len(await trail(slave)) == before[1]
 
 
@@ -40,7 +42,10 @@ async def test_a_denial_is_recorded_where_it_is_made_and_where_it_arrives(world)
     made, arrived = [(await trail(it))[-1] for it in (slave, master)]
     assert (made["call"], made["user"]) == ("one.user.enable", "oneadmin")
     assert (arrived["call"], arrived["via"]) == ("federation.denial", "server")
-    assert made["objects"] == arrived["objects"] == [{"type": "user", "id": 2, "owner": 2}]
+    assert made["objects"] == arrived["objects"]
+    assert made["objects"] == [{"type": "user", "id": 2, "owner": 2, "name": "alice"}]
+    assert made["changes"][0]["values"] == {"revoked_in_this_zone": {"added": ["account"]}}
+    assert arrived["changes"][0]["values"] == {"enabled": {"old": True, "new": False}}
 
 
 @scenario
@@ -67,6 +72,8 @@ async def test_accounts_that_return_to_a_restored_master_are_recorded(world):
     changes = {record["parameters"]["object"]: record["parameters"]["change"] for record in records}
     assert changes["user 2 (alice)"] == "created"
     assert changes["user 2 in group 0 (administrators)"] == "created"
+    texts = [text for record in records for text in sentences.of_changes(record)]
+    assert "group oneadmin (0): users added: alice (2)" in texts
     assert records[0]["from_zone"] in {slave.services.zone_id for slave in slaves}
 
 

@@ -10,7 +10,7 @@ from functools import cache
 from typing import Any
 
 from oned.console.viewer import Viewer
-from oned.model.audit import describing
+from oned.model.audit import comparing
 from oned.model.calls import access
 from oned.model.pools.objects import MODELS, Kind
 from oned.transactions.fair_scheduling import pause
@@ -23,7 +23,7 @@ _STEP = 2000
 @cache
 def kinds() -> dict[str, Kind]:
     """Return the kinds of objects, by their types in audit records, such as "vnet"."""
-    return {describing.type_of(model.KIND): model.KIND for model in MODELS.values()}
+    return {comparing.type_of(model.KIND): model.KIND for model in MODELS.values()}
 
 
 class Names:

@@ -33,7 +33,9 @@ from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.model.calls.registry import Method, integer, string
 from oned.model.pools import objects
-from oned.model.pools.objects import Kind
+from oned.model.tables import levels
+from oned.model.tables.entry import Row
+from oned.model.tables.table import Layout
 from oned.telemetry import logs
 from oned.transactions.database import ReplicatedDatabase
 
@@ -89,13 +91,15 @@ class Audit:
                 gap = gaps.Gap(gaps.CHANGES, self._database.status().server_id)
                 call.changes += gaps.change(call, begun=[gap])
             return None
-        record = describing.describe(
+        record = describing.build_record(
             _ZONE if event.caller is SERVER else event.caller,
             event.method or method,
             event.arguments if event.method else arguments,
             call.changes,
             now=call.now,
-            owner=partial(self._owner, peek),
+            stored=partial(self._stored, peek),
+            has_changes=call.has(records.CHANGES_LEVEL),
+            call=None if call.replicates else call,  # Copied rows have records in their own zone.
             error=event.error,
         )
         if not call.has(RECORDS.level) or (is_read_only and self._stays_standby(method)):
@@ -231,8 +235,12 @@ class Audit:
         ``facts`` are added to its parameters unchanged.
         """
         now = int(self._sources.wall())
-        owner = partial(self._owner, lambda *_: None)
-        record = describing.describe(caller, method, arguments, now=now, owner=owner, error=error)
+        build = partial(describing.build_record, caller, method, arguments, now=now, error=error)
+        try:
+            has_changes = levels.of(self._database.reader) >= records.CHANGES_LEVEL
+            record = build(stored=partial(self._stored, lambda *_: None), has_changes=has_changes)
+        except StorageError:
+            record = build(stored=lambda *_: None, has_changes=False)
         if facts:
             details = records.DECODER.decode(record.details)
             details.parameters.update(facts)
@@ -243,16 +251,13 @@ class Audit:
         else:
             self._unstored += 1
 
-    def _owner(self, peek: Peek, kind: Kind, oid: int) -> int:
-        """Return the ID of the user who owns an object, or ``NOBODY`` if that is unknown.
+    def _stored(self, peek: Peek, table: Layout, key: Row) -> Row | None:
+        """Return the stored row with this key, or None.
 
         ``peek`` is tried before the database, because most calls have already read the row.
         """
-        rows = peek(kind.rows.select_one, oid)
-        if rows is None:
-            with suppress(StorageError):
-                rows = self._database.reader.rows(kind.rows.select_one, (oid,))
-        return int(rows[0][3]) if rows else NOBODY
+        rows = peek(table.select_one, key[0])
+        return rows[0] if rows else table.read(self._database.reader, key)
 
 
 def _default_event(call: Call, method: Method) -> AuditEvent | None:

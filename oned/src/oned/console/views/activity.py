@@ -21,7 +21,7 @@ from oned.console.views import columns
 from oned.console.views.base import Json, Paced, View
 from oned.console.views.pools import POOLS
 from oned.model.accounts import users
-from oned.model.audit import describing, records
+from oned.model.audit import comparing, describing, records, sentences
 from oned.model.audit.records import RECORDS
 from oned.model.calls import wording
 from oned.model.calls.failures import wrong_parameter
@@ -39,6 +39,9 @@ ERRORS_OF_A_VM = 100
 """The newest errors that are read from each log."""
 SOUGHT_MAX = 20
 """The most objects of one name whose records are searched for."""
+SENTENCES_MAX = 8
+SENTENCE_LENGTH_MAX = 500
+"""How much of a record's changes is shown. ``onezone audit`` prints them all."""
 RECENT_SECONDS = 86400
 RECENT_VMS = 5
 
@@ -178,7 +181,7 @@ class ActivityView(View):
     async def _read_records(self, subjects: list[tuple[str, int]] | None, most: int) -> None:
         """Prepend the audit records added since the last read to ``_records``, keeping ``most``.
 
-        Unless ``subjects`` is None, only records about those objects or by the searched user match.
+        Unless ``subjects`` is None, only records with those objects or the searched name match.
         Does nothing under the filter "failed", or if the zone has no audit table yet.
         """
         query = self.query
@@ -188,16 +191,15 @@ class ActivityView(View):
         conditions: dict[str, tuple[Value, ...]] = {_GROUPS[query.group]: ()}
         if query.until:
             conditions["time < ?"] = (query.until,)
-        uid = None
-        if subjects is not None and query.id < 0:
-            uid = objects.named(call.reader, users.KIND, query.search.strip())
+        name = query.search.strip() if query.id < 0 else ""
+        uid = objects.named(call.reader, users.KIND, name) if name else None
         last = records.last_id(call.reader)
         new_records = list[tuple[int, Json]]()
         before = last + 1
-        for _ in range(self.STEPS_MAX if subjects != [] or uid is not None else 0):
-            wanted = audit.Search(conditions, subjects, uid, most - len(new_records))
+        for _ in range(self.STEPS_MAX):
+            wanted = audit.Search(conditions, subjects, uid, most - len(new_records), name)
             step, before = audit.newest(self.viewer.call(), wanted, self._seen, before)
-            new_records += step
+            new_records += [(time, _summarized(record)) for time, record in step]
             has_beginning = query.id >= 0 and any(record["call"] in _NEW_VM for _, record in step)
             if not before or len(new_records) >= most or has_beginning:
                 break
@@ -272,6 +274,15 @@ class RecentActivityView(Paced, ActivityView):
         return shown | {"failures": failures}
 
 
+def _summarized(record: Json) -> Json:
+    """Return a record with a few sentences in place of its changes, which may be very long."""
+    texts = list(islice(sentences.of_changes(record), SENTENCES_MAX + 1))
+    shown = [text[:SENTENCE_LENGTH_MAX] for text in texts[:SENTENCES_MAX]]
+    if shown != texts:
+        shown.append(f"… See all: onezone audit --text --after {record['id'] - 1} --limit 1")
+    return record | {"changes": shown, "objects": record["objects"][: comparing.OBJECTS_MAX]}
+
+
 def _object(names: Names, noun: str, oid: int) -> Json:
     """Return an object's type, display noun, ID and name. The name is None if it is not visible."""
     word = wording.noun(kinds()[noun].word) if noun in kinds() else "ACL rule"
@@ -307,14 +318,19 @@ def _of_record(names: Names, time: int, record: Json) -> Json:
         own = next(iter(listed), None)
     others = [it for it in listed if it != own and parameters.get(f"{it[0]}_id") == it[1]]
     error = record.get("error", "")
+    former = {
+        (subject["type"], subject["id"]): subject.get("name") for subject in record["objects"]
+    }
     return {
         "key": record["id"],
         "time": time,
         "task": tasks.of_call(method, parameters),
         "object": own and _object(names, *own),
+        "former_name": own and former[own],
+        "author": sentences.author(record),
         "noun": wording.noun(kinds()[noun].word) if noun in kinds() else "",
         "others": [shown for other in others if (shown := _object(names, *other))["name"]],
         "result": "refused" if error else "accepted",
         "reason": _refusal(method, error),
-        **{field: record[field] for field in ("user", "via", "service", "address")},
+        **{field: record[field] for field in ("user", "via", "service", "address", "changes")},
     }

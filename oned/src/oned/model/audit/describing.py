@@ -1,32 +1,32 @@
 """Builds the audit record of a call from its declaration and its change.
 
 A text gets into a record only if its parameter is listed here. So a new method cannot leak a secret
-by default. Templates, answers and the texts of failures never do.
+by default. Answers and the texts of failures never do. ``comparing`` adds what the change does.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from functools import cache, lru_cache
-from itertools import islice
+from functools import cache
 from typing import Any, NamedTuple
 
 import msgspec
 
 from oned.model.access import rules
 from oned.model.access.callers import SERVER, Caller
-from oned.model.accounts.denials import DENIALS
-from oned.model.audit import records
-from oned.model.audit.records import NOBODY, Details, Record, Subject
-from oned.model.calls.call import AuditEvent
+from oned.model.audit import comparing, records
+from oned.model.audit.comparing import Stored, type_of
+from oned.model.audit.records import Details, Record
+from oned.model.calls.call import AuditEvent, Call
+from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Method, Parameter, Type
 from oned.model.pools.objects import MODELS, Kind
 from oned.model.tables.entry import Statement
 from oned.model.tables.row_changes import subject
 
-OBJECTS_MAX = 64
-"""Objects in one record. Further ones are counted."""
+RECORD_MAX = 4 * 2**20
+"""Bytes of a record. Changes of rights are never left out, so a call with more is refused."""
 
 TEXT_MAX = 128
 """Characters of a parameter in a record, and items of a list."""
@@ -39,13 +39,8 @@ PLAIN_TEXTS = frozenset(
     }
 )
 
-Owner = Callable[[Kind, int], int]
-"""Returns the owner of an object before the call, or ``NOBODY``."""
-
-_RENAMED = {"net": "vnet", "marketplace": "market", "marketplaceapp": "marketapp"}
 _SYNONYMS = {"vn": "vnet", "app": "marketapp"}
 _ACL = "acl"
-_USER = "user"
 _ACCOUNTS = ("user_pool", "group_pool", rules.TABLE)
 
 
@@ -57,12 +52,6 @@ def types() -> dict[str, Kind | None]:
     """
     kinds = (model.KIND for model in MODELS.values())
     return {_ACL: None} | {type_of(kind): kind if "UID" in kind.tags else None for kind in kinds}
-
-
-def type_of(kind: Kind) -> str:
-    """Return a kind's name in audit records, which follows its CLI tool: "vnet" for ``onevnet``."""
-    name = str(kind.type.name).lower()
-    return _RENAMED.get(name, name)
 
 
 def type_in(method: str) -> str:
@@ -114,99 +103,64 @@ def _plan(method: Method) -> _Plan:
     return plan
 
 
-@lru_cache(maxsize=1024)
-def _written(sql: str) -> tuple[str, int, int] | None:
-    """Describe the object that an SQL statement writes; None if it writes no audited object.
-
-    Return its type name, and the positions of its ID and its owner among the parameters. The
-    owner's position is 0 if the statement sets no owner.
-    """
-    row = subject(sql)
-    tables = {
-        model.KIND.table: str(object_type.name).lower() for object_type, model in MODELS.items()
-    }
-    name = row and (tables | {rules.TABLE: _ACL, DENIALS.name: _USER}).get(row.table)
-    if not (row and name):
-        return None
-    kind = types()[name := _RENAMED.get(name, name)]
-    if kind is None or sql == kind.rows.update_body or sql.startswith("DELETE"):
-        return name, row.parameter, 0
-    # An UPDATE has the key last.
-    return name, row.parameter, kind.rows.columns.index("uid") - bool(row.parameter)
-
-
 def changes_accounts(statements: Sequence[Statement]) -> bool:
     """Whether a change writes users, groups or ACL rules."""
     return any((row := subject(each.sql)) and row.table in _ACCOUNTS for each in statements)
 
 
-def _subjects(
-    plan: _Plan, arguments: Sequence[Any], statements: Sequence[Statement], owner: Owner
-) -> dict[Subject, None]:
-    """Return the objects that a call names or writes, as an ordered set of (type, ID, owner).
-
-    An object whose owner changes is listed with both owners.
-    """
-    subjects: dict[Subject, None] = {}
-    named = {(name, arguments[at], NOBODY): 1 for at, name in plan.objects if at < len(arguments)}
-    for sql, values in statements:
-        if written := _written(sql):
-            name, at, owner_at = written
-            named[name, values[at], values[owner_at] if owner_at else NOBODY] = 1  # type: ignore[index]
-    kinds = types()
-    for name, oid, new_owner in named:
-        if oid < 0:
-            continue
-        kind = kinds[name]
-        former = owner(kind, oid) if kind else oid if name == _USER else NOBODY
-        if former != NOBODY or new_owner == NOBODY:
-            subjects[name, oid, former] = None
-        if new_owner != NOBODY:
-            subjects[name, oid, new_owner] = None
-    return subjects
-
-
-def describe(
+def build_record(
     caller: Caller,
     method: Method,
     arguments: Sequence[Any],
     statements: Sequence[Statement] = (),
     *,
     now: int,
-    owner: Owner,
+    stored: Stored,
+    has_changes: bool,
+    call: Call | None = None,
     error: str = "",
 ) -> Record:
-    """Build the audit record of a call, with ID 0. ``owner`` looks up an object's owner.
+    """Build the audit record of a call, with ID 0. ``stored`` reads the rows before the call.
 
-    Without ``statements`` it is marked as a *note*: the record of a call that changed nothing.
+    Without ``statements`` it is marked as a *note*: the record of a call that changed nothing. Rows
+    are compared only if ``call`` is given. ``has_changes`` says that the zone's level allows the
+    objects' names and differences to be stored.
+
+    Raises:
+        Failure: the record would exceed ``RECORD_MAX``.
     """
     plan = _plan(method)
-    subjects = _subjects(plan, arguments, statements, owner)
+    count = len(arguments)
+    named = [
+        (name, arguments[at]) for at, name in plan.objects if at < count and arguments[at] >= 0
+    ]
+    subjects, changes, omitted = comparing.compare(named, statements, stored, call)
     parameters = {
-        name: value[:TEXT_MAX] if isinstance(value := arguments[at], str | tuple) else value
+        name: value[:TEXT_MAX] if isinstance(value := arguments[at], (str, tuple)) else value
         for at, name in plan.kept
-        if at < len(arguments)
+        if at < count
     }
-    details = Details(
-        method.name,
-        caller.uname,
-        caller.address,
-        caller.via,
-        caller.service,
-        caller.zone_id,
-        parameters,
-        error,
-        max(len(subjects) - OBJECTS_MAX, 0),
+    details = msgspec.json.encode(
+        Details(
+            method.name,
+            caller.uname,
+            caller.address,
+            caller.via,
+            caller.service,
+            caller.zone_id,
+            parameters,
+            error,
+            omitted,
+            changes if has_changes else [],
+        )
     )
-    return Record(
-        0,
-        now,
-        caller.uid,
-        caller.gid,
-        int(not statements),
-        records.pack(islice(subjects, OBJECTS_MAX)),
-        msgspec.json.encode(details).decode(),
-    )
+    if len(details) > RECORD_MAX:
+        raise internal_error(
+            f"Nothing was changed: an audit record has {RECORD_MAX >> 20} MiB at most. Change fewer"
+            " rights at once"
+        )
+    is_note = int(not statements)
+    return Record(0, now, caller.uid, caller.gid, is_note, records.pack(subjects), details.decode())
 
 
 def action(name: str, *parameters: Parameter) -> Method:

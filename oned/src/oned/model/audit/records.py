@@ -27,9 +27,40 @@ NOBODY = -1
 SUCCESS = "success"
 REFUSED = "refused"
 
+CREATED = "created"
+DELETED = "deleted"
+
+CHANGES_LEVEL = Level.SHARED_FAULTS
+"""The zone level from which records have ``Details.changes``."""
+
+
+class Change(msgspec.Struct, array_like=True, omit_defaults=True):
+    """An object of a record: its group and name after the call, and its differences, if any.
+
+    Attributes:
+        changed: the names of the attributes whose values are not recorded.
+        values: by name, the "old" and "new" value, or the "added" and "removed" members of a set.
+        event: ``CREATED``, ``DELETED`` or empty.
+        more: the number of names that were left out of ``changed``.
+    """
+
+    type: str
+    id: int
+    gid: int = NOBODY
+    name: str = ""
+    changed: list[str] = []
+    values: dict[str, dict[str, Any]] = {}
+    event: str = ""
+    more: int = 0
+
+    @property
+    def differs(self) -> bool:
+        """Whether anything that the trail compares has changed."""
+        return bool(self.changed or self.values or self.event)
+
 
 class Details(msgspec.Struct, omit_defaults=True):
-    """The part of a record that no query filters by. The manual describes the fields."""
+    """The part of a record that is stored as JSON. The manual describes the fields."""
 
     call: str
     user: str = ""
@@ -40,6 +71,7 @@ class Details(msgspec.Struct, omit_defaults=True):
     parameters: dict[str, Any] = {}
     error: str = ""
     more_objects: int = 0
+    changes: list[Change] = []
 
 
 class Record(NamedTuple):
@@ -133,7 +165,22 @@ def unpack(text: str) -> list[Subject]:
 
 def shown(record: Record) -> dict[str, Any]:
     """Convert a record to the dictionary that administrators and the log file get as JSON."""
-    details = DECODER.decode(record.details)
+    return fields_of(record, DECODER.decode(record.details))
+
+
+def fields_of(record: Record, details: Details) -> dict[str, Any]:
+    """Convert a record to a dictionary for JSON, with ``details`` in place of its own."""
+    names = {}
+    changes = []
+    for change in details.changes:
+        names[change.type, change.id] = change.name
+        if change.differs:
+            changes.append(_shown_change(change))
+    subjects = []
+    for kind, oid, owner in unpack(record.objects):
+        subjects.append(subject := {"type": kind, "id": oid, "owner": owner})
+        if name := names.get((kind, oid)):
+            subject["name"] = name
     fields: dict[str, Any] = {
         "id": record.id or None,
         "time": _iso(record.time),
@@ -144,9 +191,7 @@ def shown(record: Record) -> dict[str, Any]:
         "via": details.via,
         "address": details.address,
         "call": details.call,
-        "objects": [
-            {"type": kind, "id": oid, "owner": owner} for kind, oid, owner in unpack(record.objects)
-        ],
+        "objects": subjects,
         "parameters": details.parameters,
         "outcome": REFUSED if details.error else SUCCESS,
     }
@@ -156,7 +201,28 @@ def shown(record: Record) -> dict[str, Any]:
         fields["from_zone"] = details.from_zone
     if details.more_objects:
         fields["more_objects"] = details.more_objects
+    if changes:
+        fields["changes"] = changes
     return fields
+
+
+def _shown_change(change: Change) -> dict[str, Any]:
+    """Convert a change to a dictionary for JSON, without its group and its empty parts."""
+    fields: dict[str, Any] = {"type": change.type, "id": change.id, "name": change.name}
+    if change.event:
+        fields["event"] = change.event
+    if change.values:
+        fields["values"] = change.values
+    if change.changed:
+        fields["changed"] = change.changed
+    if change.more:
+        fields["more"] = change.more
+    return fields
+
+
+def marks_of_group(gid: int) -> tuple[str, str]:
+    """Return two texts, one of which is in the details if an object is or was in this group."""
+    return f',{gid},"', f'"group","id":{gid},'
 
 
 def line(fields: dict[str, Any]) -> str:

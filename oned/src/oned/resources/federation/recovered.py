@@ -11,11 +11,12 @@ import msgspec
 
 from oned.model.access import rules
 from oned.model.access.callers import SERVER
-from oned.model.audit import describing, records
+from oned.model.audit import comparing, describing, records
 from oned.model.audit.records import NOBODY, RECORDS, Details, Record, Subject
 from oned.model.calls.call import Call
 from oned.model.tables import counters
 from oned.model.tables.entry import Row, Statement
+from oned.model.tables.table import Layout, Write
 from oned.resources.federation import differences
 from oned.resources.federation.copying import Rows
 from oned.resources.federation.shared import Part
@@ -31,6 +32,12 @@ def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statem
     """
     if not (call.has(RECORDS.level) and call.config.audit.enabled):
         return
+    taken = {(part.table, key): row for (part, key), row in rows.items()}
+
+    def stored(table: Layout, key: Row) -> Row | None:
+        """Return a stored row, or else the one that is taken: a new member needs its name."""
+        return table.read(call.reader, key) or taken.get((table, key))
+
     for (part, key), row in rows.items():
         own = part.table.read(call.reader, key)
         if part.table is counters.ROWS or not (either := row or own):
@@ -46,6 +53,9 @@ def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statem
                 "grants_rights": meaning.grants,
             },
         )
+        if call.has(records.CHANGES_LEVEL):
+            write = Write(part.table, key, own, row)
+            _, details.changes, _ = comparing.compare((), [write.statement()], stored, call)
         subjects = records.pack(_subjects(part, key))
         text = msgspec.json.encode(details).decode()
         yield records.insert(call, Record(0, call.now, NOBODY, SERVER.gid, 0, subjects, text))
@@ -58,7 +68,7 @@ def _subjects(part: Part, key: Row) -> Iterator[Subject]:
     any.
     """
     if part.model:
-        yield describing.type_of(part.model.KIND), int(key[0] or 0), NOBODY
+        yield comparing.type_of(part.model.KIND), int(key[0] or 0), NOBODY
     elif part.table is rules.ROWS:
         yield "acl", int(key[0] or 0), NOBODY
     elif part.only == "GROUP/USERS":

@@ -2,17 +2,27 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import closing
 from typing import Any, NamedTuple
 
+import msgspec
+
+from oned.model.accounts import groups, users
 from oned.model.audit import describing, histories, records
-from oned.model.audit.records import NOBODY, RECORDS, Record
+from oned.model.audit.audiences import Tenant
+from oned.model.audit.records import RECORDS, Record
 from oned.model.calls.call import Call
 from oned.model.calls.failures import unauthorized, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type
+from oned.model.pools import objects
 from oned.model.tables.entry import Value
 
 PAGE_RECORDS = 500
 """Records in one answer."""
+
+PAGE_CHARACTERS = 512 * 1024
+"""An answer ends with the record that takes it beyond this size."""
 
 SEARCHED_RECORDS = 20_000
 """Records that one call looks at. The table has no index, which would slow down every write."""
@@ -23,6 +33,7 @@ _START = (
     " (SELECT id FROM audit_records WHERE id > ? AND id < ? ORDER BY id DESC LIMIT ?)"
 )
 _ANY = -1
+_ACCOUNTS = {"user": users.KIND, "group": groups.KIND}
 _Conditions = dict[str, tuple[Value, ...]]
 
 
@@ -31,14 +42,16 @@ class Search(NamedTuple):
 
     Attributes:
         conditions: SQL that each record must fulfil, with its parameters.
-        objects: types and IDs. Unless this is None, a record needs one of them, or else ``uid``.
+        objects: types and IDs. Unless this is None, a record needs one, ``uid`` or ``name``.
         uid: a caller.
+        name: the name that a caller or object had at the time.
     """
 
     conditions: _Conditions
     objects: list[tuple[str, int]] | None
     uid: int | None
     most: int
+    name: str = ""
 
 
 def register(registry: Registry) -> None:
@@ -52,36 +65,61 @@ def register(registry: Registry) -> None:
             Parameter("object_id", Type.INT, default=_ANY),
             Parameter("since", Type.STRING, default=""),
             Parameter("until", Type.STRING, default=""),
+            Parameter("username", Type.STRING, default=""),
             summary="A page of audit records as JSON lines. The first line is the value of"
-            " ``after`` for the next page, or empty at the end (not in OpenNebula)",
+            " ``after`` for the next page, or empty at the end. ``object`` is a type, or"
+            " TYPE:NAME (not in OpenNebula)",
         )
 
 
-def _page(call: Call, after: str, uid: int, kind: str, oid: int, since: str, until: str) -> str:  # noqa: PLR0917
+def _page(  # noqa: PLR0917
+    call: Call,
+    after: str,
+    uid: int,
+    kind: str,
+    oid: int,
+    since: str,
+    until: str,
+    username: str = "",
+) -> str:
     """Handle ``one.zone.audit``: return a page of the records after the ID ``after`` as JSON lines.
 
     The first line is the next page's ``after``, or empty at the end. Only records that the caller
-    may see are listed. ``uid`` filters by caller, and ``kind`` and ``oid`` by object. -1 and ""
-    match anything, but an ``oid`` needs a ``kind``.
+    may see are listed. ``uid`` and ``username`` filter by caller, and ``kind`` and ``oid`` by
+    object. ``kind`` may be TYPE:NAME. -1 and "" match anything, but an ``oid`` needs a ``kind``.
     """
     caller = call.caller
     reader = call.reader
     if caller.restricted and not caller.is_admin:
         raise unauthorized(caller.uid, "A token for one group cannot read the audit trail")
-    start, conditions = _visible(call, histories.resume_after(reader, _number("after", after)))
-    conditions |= _conditions(uid, kind, oid, since, until)
+    start = _first_visible(call, histories.resume_after(reader, _number("after", after)))
+    conditions = _conditions(uid, kind, oid, since, until)
+    kind, _, name = kind.partition(":")
+    if username:
+        conditions["instr(details, ?)"] = (f'"user":{_quoted(username)}',)
+    present = _present_account(call, kind, name)
+    if name:
+        conditions["instr(details, ?) OR instr(objects, ?)"] = _quoted(name), f",{kind} {present} "
+    elif kind:
+        conditions["instr(objects, ?)"] = (f",{kind} " if oid == _ANY else f",{kind} {oid} ",)
     end = int(reader.rows(_END, (start, SEARCHED_RECORDS))[0][0] or start)
     conditions["id > ? AND id <= ?"] = (start, end)
-    page = _select(call, conditions, f"id LIMIT {PAGE_RECORDS}")
-    if len(page) == PAGE_RECORDS:
-        end = page[-1].id
-    shown = [_shown(call, record) for record in page]
-    if kind:  # The filter must not reveal an object that the tenant is not shown.
-        shown = [
-            record
-            for record in shown
-            if any(_matches(subject, kind, oid) for subject in record["objects"])
-        ]
+    page, stopped_at = _select(call, conditions, "id", PAGE_RECORDS)
+    end = stopped_at or end
+
+    def is_about_object(record: dict[str, Any]) -> bool:
+        """Test the filter on the redacted record, so that it cannot reveal a hidden object."""
+        return any(
+            _matches(subject, kind, oid)
+            and (not name or subject.get("name") == name or subject["id"] == present)
+            for subject in (_mentioned(record) if name else record["objects"])
+        )
+
+    shown = [
+        record
+        for _, record in page
+        if username in ("", record["user"]) and (not kind or is_about_object(record))
+    ]
     following = str(end) if end < records.last_id(reader) else ""
     return "\n".join([following, *map(records.line, shown)])
 
@@ -98,68 +136,106 @@ def newest(
         A list of ``(time, fields)``, newest first, and the value of ``before`` with which to
         continue. That value is 0 if nothing was left to search.
     """
-    after, conditions = _visible(call, after)
+    after = _first_visible(call, after)
     start = int(call.reader.rows(_START, (after, before, SEARCHED_RECORDS))[0][0] or 0)
     if not start or (call.caller.restricted and not call.caller.is_admin):
         return [], 0
-    conditions |= search.conditions | {"id >= ? AND id < ?": (start, before)}
+    conditions = search.conditions | {"id >= ? AND id < ?": (start, before)}
     if (wanted := search.objects) is not None:
-        named = (search.uid, *(f",{kind} {oid} " for kind, oid in wanted))
-        conditions[f"(caller_id = ?){' OR instr(objects, ?)' * len(wanted)}"] = named
-    page = _select(call, conditions, f"id DESC LIMIT {search.most:d}")
-    matches = [(record.time, _shown(call, record)) for record in page]
-    if wanted is not None:  # As in ``_page``.
-        matches = [
-            (time, record)
-            for time, record in matches
-            if record["uid"] == search.uid
-            or any((subject["type"], subject["id"]) in wanted for subject in record["objects"])
-        ]
-    return matches, page[-1].id if len(page) == search.most else start
+        name = _quoted(search.name) if search.name else None
+        named = (search.uid, name, *(f",{kind} {oid} " for kind, oid in wanted))
+        has_object = " OR instr(objects, ?)" * len(wanted)
+        conditions[f"caller_id = ? OR instr(details, ?){has_object}"] = named
+    page, stopped_at = _select(call, conditions, "id DESC", search.most)
+    matches = [(time, record) for time, record in page if _is_sought(record, search)]
+    return matches, stopped_at or start
 
 
-def _visible(call: Call, after: int) -> tuple[int, _Conditions]:
-    """Restrict a search to the records that the caller may see. An administrator sees all.
+def _is_sought(record: dict[str, Any], search: Search) -> bool:
+    """Return True if the redacted record has a sought object, caller or name."""
+    if search.objects is None or record["uid"] == search.uid:
+        return True
+    if any((subject["type"], subject["id"]) in search.objects for subject in record["objects"]):
+        return True
+    names = {record["user"], *(subject.get("name") for subject in _mentioned(record))}
+    return bool(search.name) and search.name in names
 
-    Returns ``after``, raised past any records that are hidden from ordinary users, and the SQL
-    conditions that select the caller's own calls and objects.
+
+def _mentioned(record: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield a record's objects, also under their former names, and the accounts in its values."""
+    yield from record["objects"]
+    for change in record.get("changes", ()):
+        for name, sides in change.get("values", {}).items():
+            if name == "name":
+                yield change | {"name": sides.get("old")}
+            for value in sides.values():
+                members = value if isinstance(value, list) else [value]
+                yield from (member for member in members if isinstance(member, dict))
+
+
+def _present_account(call: Call, kind: str, name: str) -> int | None:
+    """Return the ID of the user or group that has this name now, to find records without names.
+
+    The result is None for other types. A tenant can look up only their own account.
     """
-    if call.caller.is_admin:
-        return after, {}
-    own = call.caller.uid, f" {call.caller.uid},"
-    return max(after, records.last_hidden(call.reader)), {"caller_id = ? OR instr(objects, ?)": own}
+    caller = call.caller
+    if kind in _ACCOUNTS and (caller.is_admin or (kind, name) == ("user", caller.uname)):
+        return objects.named(call.reader, _ACCOUNTS[kind], name)
+    return None
 
 
-def _select(call: Call, conditions: _Conditions, order: str) -> list[Record]:
-    """Return the records that meet all SQL ``conditions``. ``order`` follows ORDER BY."""
-    rows = call.reader.rows(
+def _quoted(name: str) -> str:
+    """Return a name as the JSON of a stored record has it."""
+    return msgspec.json.encode(name).decode()
+
+
+def _first_visible(call: Call, after: int) -> int:
+    """Return ``after``, raised past the records that only administrators see, for other callers."""
+    return after if call.caller.is_admin else max(after, records.last_hidden(call.reader))
+
+
+def _select(
+    call: Call, conditions: _Conditions, order: str, most: int
+) -> tuple[list[tuple[int, dict[str, Any]]], int]:
+    """Read up to ``most`` records that meet all SQL ``conditions``. ``order`` follows ORDER BY.
+
+    Returns:
+        The time and the fields of each, as far as the caller may see it; and the ID at which the
+        page was full, or 0 if it was not.
+    """
+    tenant = None if call.caller.is_admin else Tenant(call)
+    if tenant:
+        conditions = conditions | tenant.candidates()
+    rows = call.reader.scan(
         f"SELECT {', '.join(RECORDS.columns)} FROM audit_records"  # noqa: S608  # constants
-        f" WHERE ({') AND ('.join(conditions)}) ORDER BY {order}",
+        f" WHERE ({') AND ('.join(conditions)}) ORDER BY {order} LIMIT {most:d}",
         tuple(value for values in conditions.values() for value in values),
     )
-    return list(map(Record._make, rows))
-
-
-def _shown(call: Call, record: Record) -> dict[str, Any]:
-    """Return a record's fields for display, redacted unless the caller is an administrator."""
-    return records.shown(record) if call.caller.is_admin else _for_tenant(record, call.caller.uid)
+    page = []
+    size = 0
+    with closing(rows):
+        for count, record in enumerate(map(Record._make, rows), 1):
+            if fields := tenant.shown(record) if tenant else records.shown(record):
+                page.append((record.time, fields))
+            size += len(record.details)
+            if count == most or size > PAGE_CHARACTERS:
+                return page, record.id
+    return page, 0
 
 
 def _conditions(uid: int, kind: str, oid: int, since: str, until: str) -> _Conditions:
-    """Turn the filters into SQL conditions with parameters.
+    """Turn the filters by caller and time into SQL conditions with parameters.
 
-    Raise ``Failure`` for an invalid one.
+    Raise ``Failure`` for an invalid time or type of object.
     """
     conditions: _Conditions = {}
     if uid != _ANY:
         conditions["caller_id = ?"] = (uid,)
-    if kind or oid != _ANY:
-        if kind not in describing.types():
-            raise wrong_parameter(
-                f"The type of an object is one of {', '.join(sorted(describing.types()))}",
-                attribute="OBJECT",
-            )
-        conditions["instr(objects, ?)"] = (f",{kind} " if oid == _ANY else f",{kind} {oid} ",)
+    if (kind or oid != _ANY) and kind.partition(":")[0] not in describing.types():
+        raise wrong_parameter(
+            f"The type of an object is one of {', '.join(sorted(describing.types()))}",
+            attribute="OBJECT",
+        )
     if since:
         conditions["time >= ?"] = (_number("since", since),)
     if until:
@@ -182,22 +258,3 @@ def _number(name: str, text: str) -> int:
 def _matches(shown: dict[str, Any], kind: str, oid: int) -> bool:
     """Return True if an object of a record has this type and ID. An ``oid`` of -1 matches any."""
     return shown["type"] == kind and oid in (_ANY, shown["id"])
-
-
-def _for_tenant(record: Record, uid: int) -> dict[str, Any]:
-    """Return a record's fields, redacted for the ordinary user ``uid``.
-
-    In the user's own calls, other users' objects show only their type and ID. Other calls lose the
-    client's address, other users' objects, and all parameters except the action.
-    """
-    fields = records.shown(record)
-    objects = fields["objects"]
-    own = [subject for subject in objects if subject["owner"] == uid]
-    if record.caller_id == uid and record.group_id != NOBODY:
-        others = dict.fromkeys((it["type"], it["id"]) for it in objects)
-        for owned in own:
-            del others[owned["type"], owned["id"]]
-        return fields | {"objects": own + [{"type": kind, "id": oid} for kind, oid in others]}
-    fields.pop("more_objects", None)
-    action = {key: value for key, value in fields["parameters"].items() if key == "action"}
-    return fields | {"address": "", "objects": own, "parameters": action}

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import re
 import time
 from datetime import datetime
+from typing import Any
 
 import click
 
@@ -12,9 +14,10 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import USER
 from oned.cli.toolkit.session import Session
+from oned.model.audit import sentences
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-_OBJECT = re.compile(r"([a-z]+)(?::([0-9]{1,9}))?")
+_OBJECT = re.compile(r"([A-Za-z]+)(?::([0-9]{1,9})|(:.+))?")
 
 
 def _seconds(_context: click.Context, _option: click.Parameter, text: str | None) -> str:
@@ -32,12 +35,23 @@ def _seconds(_context: click.Context, _option: click.Parameter, text: str | None
 
 
 def _object(_context: click.Context, _option: click.Parameter, text: str | None) -> tuple[str, int]:
-    """Parse ``TYPE[:ID]`` into the type and the ID, with "" and -1 for missing parts."""
+    """Parse ``TYPE[:ID|NAME]`` into ``TYPE[:NAME]`` and the ID, with "" and -1 if missing."""
     if text is None:
         return "", -1
-    if not (match := _OBJECT.fullmatch(text.lower())):
-        raise click.BadParameter("give a type, or a type and an ID: vm, or vm:42")
-    return match[1], int(match[2] or -1)
+    if not (match := _OBJECT.fullmatch(text)):
+        raise click.BadParameter("give a type, or a type and an ID or name: vm, vm:42 or user:ann")
+    return match[1].lower() + (match[3] or ""), int(match[2] or -1)
+
+
+def _print_text(record: dict[str, Any]) -> None:
+    """Print a record's time, author and call, and then a line for each change or else object."""
+    refusal = f", refused: {record['error']}" if "error" in record else ""
+    action = record["parameters"].get("action")
+    call = f"{record['call']} {action}" if action else record["call"]
+    details = [*sentences.of_changes(record)] or map(sentences.title, record["objects"])
+    heading = f"{record['time']} {sentences.author(record)}: {call}{refusal}"
+    for line in (heading, *(f"  {detail}" for detail in details)):
+        echo("".join(char if char.isprintable() else ascii(char)[1:-1] for char in line))
 
 
 @click.command("audit")
@@ -45,9 +59,9 @@ def _object(_context: click.Context, _option: click.Parameter, text: str | None)
 @click.option(
     "--object",
     "subject",
-    metavar="TYPE[:ID]",
+    metavar="TYPE[:ID|NAME]",
     callback=_object,
-    help="Only the calls about this object or type, such as vm:42 or user.",
+    help="Only the calls about this object or type, such as vm:42, user:ann or user.",
 )
 @click.option(
     "--since",
@@ -65,6 +79,7 @@ def _object(_context: click.Context, _option: click.Parameter, text: str | None)
     help="Continue after the record with this ID.",
 )
 @click.option("--limit", metavar="COUNT", type=click.IntRange(1), help="Stop after so many.")
+@click.option("--text", "as_text", is_flag=True, help="Print sentences instead of JSON.")
 @connected
 def audit(
     session: Session,
@@ -75,18 +90,28 @@ def audit(
     until: str,
     after: int,
     limit: int | None,
+    as_text: bool = False,
 ) -> None:
     """Print who did what, as one line of JSON for each record, oldest first.
 
     The group oneadmin sees all records. Other users see their own calls, and those about their
-    objects.
+    objects and the groups that they administer. A name also finds deleted users and objects.
     """
-    uid = -1 if by is None else session.identify(USER, by)
+    digits = by is not None and re.fullmatch(r"\d{1,9}", by)
+    uid = int(digits[0]) if digits else -1
+    name = None if digits else by
     following = str(after)
     printed = 0
-    while following and printed != limit:
-        page = session.call("one.zone.audit", following, uid, *subject, since, until)
+    while following and printed != limit and name != "":
+        page = session.call("one.zone.audit", following, uid, *subject, since, until, name or "")
         following, *lines = str(page).split("\n")
+        if name:  # An older server ignores the name.
+            lines = [line for line in lines if json.loads(line)["user"] == name]
         for line in lines[: limit and limit - printed]:
-            echo(line)
+            if as_text:
+                _print_text(json.loads(line))
+            else:
+                echo(line)
             printed += 1
+    if name is not None and not printed:
+        session.identify(USER, name)  # This reports a misspelt name.

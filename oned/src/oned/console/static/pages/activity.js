@@ -12,23 +12,23 @@ const FILTERS = [["", "All"], ["changes", "Changes"], ["failed", "Failed"], ["re
 
 const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
-function objectOf(page, { object, noun }) {
+function objectOf(page, { object, noun, former_name }) {
   if (!object) return noun && muted(capital(noun));
   const { type, id, name } = object;
-  if (name === null) return named(capital(object.noun), `#${id}${type === "acl" ? "" : page.account.is_admin ? " · deleted" : " · deleted, or not shared with you"}`);
+  if (name === null) return named([capital(object.noun), former_name].filter(Boolean).join(" "), `#${id}${type === "acl" ? "" : page.account.is_admin ? " · deleted" : " · deleted, or not shared with you"}`);
   if (type === "user" && name === page.account.user) return named(link("account", name), capital(object.noun));
   return named(PATHS[type] ? link(`${PATHS[type]}/${id}${type === "vm" ? "/activity" : ""}`, name) : name, capital(object.noun));
 }
 
-function author({ user, via, service, address }) {
+function author({ user, via, service, address, author: source }) {
   if (!via) return null;
-  return via === "server" ? muted("The zone") : named(user || muted("Unknown user"), [service ? `Through ${service}` : WAYS[via], address].filter(Boolean).join(" · "));
+  return via === "server" ? muted(capital(source)) : named(user || muted("Unknown user"), [service ? `Through ${service}` : WAYS[via], address].filter(Boolean).join(" · "));
 }
 
-export function events(page, rows, { hasObjects = true } = {}) {
+export function events(page, rows, { hasObjects = true, hasChanges = false } = {}) {
   return table({
     Task: (it) => (it.task ? named(it.task, it.others.map(({ noun, name }) => `${capital(noun)} ${name}`).join(", ")) : h("span.text.wide.cause", it.reason)),
-    Result: (it) => [badge(...RESULTS[it.result]), it.task && it.reason && h("small.note.whole", it.reason)],
+    Result: (it) => [badge(...RESULTS[it.result]), it.task && it.reason && h("small.note.whole", it.reason), ...(hasChanges && it.changes ? it.changes.map((text) => h("small.note.whole", capital(text))) : [])],
     ...(hasObjects && { Object: (it) => objectOf(page, it) }),
     Who: author,
     When: (it) => h("time", moment(it.time)),
@@ -52,7 +52,7 @@ function listing(page, data, { search, hasObjects, nothing }) {
     h("div.toolbar", search,
       h("label.day", "Up to", h("input", { type: "date", value: day, onchange: ({ target }) => page.set({ day: target.value, offset: 0 }) })),
       choices("Filter", FILTERS, group, (name) => page.set({ group: name, offset: 0 }))),
-    data?.rows.length ? events(page, data.rows, { hasObjects }) : !data ? h("p.empty", "Loading…") : isNarrowed ? h("p.empty", "Nothing matches.") : nothing,
+    data?.rows.length ? events(page, data.rows, { hasObjects, hasChanges: true }) : !data ? h("p.empty", "Loading…") : isNarrowed ? h("p.empty", "Nothing matches.") : nothing,
     data && !data.is_recorded && h("p.hint", { "data-key": "off" }, "The audit trail is off, or waits for the end of an upgrade. New calls are not listed."),
     data && (data.has_more || page.offset > 0) && h("div.pager", { "data-key": "pager" },
       h("span.muted", data.has_more && data.is_last_page && "For older entries, choose an earlier day."),
