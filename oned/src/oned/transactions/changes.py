@@ -46,6 +46,7 @@ from oned.resources.federation import shared
 from oned.resources.hooks import shared_calls
 from oned.resources.hooks.call_events import CallEvent, Request
 from oned.resources.hooks.queue import ARGUMENTS_MAX
+from oned.resources.zone.credentials import digests
 from oned.transactions import audit, templates
 from oned.transactions.effects import Effects
 from oned.transactions.fair_scheduling import pause
@@ -455,6 +456,8 @@ class Changes:
             if own.epoch:
                 is_carried = method.at_master and shared_calls.are_carried(own)
                 size += _add_record(call, event if is_carried else None)
+            if not zone.is_read_only:  # A standby copies its primary's data migrations.
+                call.changes += digests.schedule_removal(call)
             if call.changes and self.outbox.triggers:
                 size += self.outbox.add(call, event)
             unstored = services.audit.add(

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from functools import partial
 
 from oned.constants import CREDENTIAL_MIGRATIONS
-from oned.model.accounts import protection
+from oned.model.accounts import protection, stored_secrets
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import DECLARED, PROGRESS, DataMigration, Progress
 from oned.model.calls.draft import Draft
@@ -58,5 +58,5 @@ def _encrypt(table: Layout, draft: Draft, key: Value | Row) -> None:
     """Write a row again, unchanged, if it holds a credential."""
     key = key if isinstance(key, tuple) else (key,)
     row = table.read(draft.call.reader, key)
-    if row:
+    if row and stored_secrets.has_secrets(table.name, row):
         draft.replace(table, key, UNREAD, row)
