@@ -43,6 +43,7 @@ from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
 from oned.server import (
+    admin_reset,
     cloud_assembly,
     credential_key,
     database,
@@ -264,6 +265,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         keys=stored_settings.key_files(config, environment),
     )
     credential_key.connect(store, api.changes.services, installed)
+    admin_reset.serve(api, environment)
     api.add_route(original_probe.PATH, partial(original_probe.answer, node, archive=config.archive))
     follow_activation()
     cloud = cloud_assembly.build(node, api, config, environment, metrics)
