@@ -181,6 +181,7 @@ SYSTEM = (
             "tests/oned/cli/test_shared_files.py",
             "tests/oned/model/test_encryption.py",
             "tests/oned/net/test_ssh_files.py",
+            "tests/oned/resources/test_guards.py",
             *_files("tests/oned/resources/vms/machine", "dedicated vm_hardware"),
             "tests/alerts/test_alerts.py",
             "tests/chart/",

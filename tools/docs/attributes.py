@@ -10,6 +10,7 @@ from typing import Any
 
 from oned.config import Config
 from oned.config.restricted import IMPLIED
+from oned.model.common import guards
 from oned.model.common.resource import Resource
 from oned.resources import catalogue
 from oned.resources.hooks import attributes as hook_attributes
@@ -29,6 +30,7 @@ settings or a network's address ranges. A number without an upper bound must be 
   a warning.
 - **Not supported** are features of OpenNebula that `oned` lacks. Values that ask for nothing, such
   as an empty one, are accepted.
+- **Kept** attributes [outlast an update that omits them](input-and-output.md#omitted-guards).
 - **Restricted** attributes can be set only by the group oneadmin. They and the **encrypted** ones
   are the defaults of `*_RESTRICTED_ATTR` and `*_ENCRYPTED_ATTR` in [oned.conf](oned-conf.md).
 """
@@ -103,6 +105,18 @@ def _paths(label: str, paths: Iterable[str]) -> Iterator[str]:
         yield "".join(lines)
 
 
+def _kept(root: str) -> list[str]:
+    """Return the paths that an update keeps with a warning, for the resource with this XML root."""
+    kind = next((resource.kind for resource in _resources() if resource.kind.root == root), None)
+    declared = guards.BY_TYPE.get(kind.type, ()) if kind else ()
+    paths = [path for it in declared if not it.is_quiet for path in (it.path, *it.companions)]
+    if root == "VM":
+        paths += [guard.path for guard in guards.OF_MACHINE]
+    if root == "VNET":
+        paths += [f"AR/{it.path}" for it in guards.of_range(has_groups=False, is_trunk=True)]
+    return paths
+
+
 def _section(word: str, prefix: str, schema: Schema) -> list[str]:
     config = Config()
     restricted = config.restricted_attributes.get(prefix, ())
@@ -111,6 +125,7 @@ def _section(word: str, prefix: str, schema: Schema) -> list[str]:
         *_table(schema.fields),
         *_paths("Restricted", [*restricted, *implied]),
         *_paths("Encrypted", config.encrypted_attributes.get(prefix, ())),
+        *_paths("Kept", _kept(prefix)),
         *_vectors(schema),
     ]
     return [f"## {_TITLES.get(word, word.capitalize())}\n", *parts] if parts else []
