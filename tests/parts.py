@@ -277,6 +277,7 @@ SLOW = (
             "tests/cloud/test_reclaiming.py",
             "proof/tests/test_vm_records.py",
             *_files("tests/oned/processes", "federation_keys federation_recovery"),
+            "tests/oned/processes/test_key_of_credentials.py",
             "tests/oned/processes/test_federation_restore.py",
             "tests/cloud/test_faults.py::*[disconnected]",
             "tests/cloud/test_faults.py::*[paused]",

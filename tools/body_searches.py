@@ -21,6 +21,8 @@ WITHOUT_BODIES = ("agent/",)
 
 EXCEPTIONS = {
     "importing/fast_templates.py": "parses OpenNebula's bodies, which it must also check to be XML",
+    "model/accounts/stored_secrets.py:_ASSIGNMENT": "searches a text, and stops at its end",
+    "model/accounts/stored_secrets.py:_DOMAIN_PASSWORD": "searches a text, and stops at its end",
     "model/tables/series.py:Series": "only skips pieces; its caller parses those that remain",
     "resources/federation/secrets.py:_named_in": "searches arguments and events, of any form",
     "resources/images/model.py:SOURCE_END": "a released index; no CDATA can precede SOURCE",

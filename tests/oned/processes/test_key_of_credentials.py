@@ -1,8 +1,10 @@
 """Real servers erase former credentials, and outlast a missing, replaced and lost one_key."""
 
 import re
+import shutil
 import time
 import xmlrpc.client
+from contextlib import ExitStack
 from hashlib import sha256
 
 import pytest
@@ -11,6 +13,7 @@ from lxml import etree
 from oned.cli.server import local_zone
 from oned.model.tables import at_rest
 from tests.oned.processes.local_zone import LocalZone
+from tests.oned.processes.sites import Sites
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
@@ -34,6 +37,9 @@ class Zone(LocalZone):
         is_ok, answer = self.attempt(method, *arguments)
         assert is_ok, answer
         return answer
+
+    def new_token(self):
+        return self.attempt("user.login", "alice", "", 3600, -1, session="alice:her-password")[1]
 
     def accepts(self, token):
         return {
@@ -66,7 +72,7 @@ def zone(tmp_path):
 def test_the_life_of_the_key(zone):
     key_file = zone.directory / "one_key"
     zone.call("user.allocate", "alice", "her-password", "core", [])
-    token = zone.call("user.login", "alice", "", 3600, -1)
+    token = zone.new_token()
     zone.call("host.allocate", "node", "dummy", "dummy", -1)
     zone.call("datastore.update", 0, "TM_MAD=dummy", 1)
     zone.call("vm.allocate", VM, False)
@@ -100,7 +106,29 @@ def test_the_life_of_the_key(zone):
     zone.call("zone.adoptkey", 0, "", True)
     assert zone.accepts(token) == zone.accepts(marker) == {False}
     assert zone.accepts("her-password") == {True}
-    assert zone.accepts(zone.call("user.login", "alice", "", 3600, -1)) == {True}
+    assert zone.accepts(zone.new_token()) == {True}
     zone.call("vm.action", "resume", 1)
     until(lambda: "<LCM_STATE>3<" in zone.call("vm.info", 1))
     assert not any(map(zone.stores, secrets))
+
+
+def test_a_standby_copies_credentials_without_the_key_and_with_it(tmp_path):
+    with ExitStack() as stack:
+        sites = Sites(tmp_path, stack)
+        primary = sites.primary()
+        standby = sites.standby()
+        primary.one.vm.allocate(VM)
+        primary.one.zone.protectcredentials(0)
+        until(lambda: standby.report()["credentials"] == "protected")
+        assert at_rest.is_sealed(standby.one.vm.info(0).TEMPLATE["GRAPHICS"]["PASSWD"])
+        for key in primary.directory.rglob("one_key"):
+            shutil.copy(key, standby.directory / key.relative_to(primary.directory))
+        until(lambda: standby.one.vm.info(0).TEMPLATE["GRAPHICS"]["PASSWD"] == CONSOLE_PASSWORD)
+        primary.one.vm.allocate(VM)
+        primary.one.user.update(0, f'TOKEN_PASSWORD="\\"{CONSOLE_PASSWORD}"', 1)
+        primary.run("onezone", "handover", 0)
+        standby.run("onezone", "promote", 0)
+        assert standby.one.vm.info(1).TEMPLATE["GRAPHICS"]["PASSWD"] == CONSOLE_PASSWORD
+        assert standby.one.user.info(0).TEMPLATE["TOKEN_PASSWORD"] == f'"{CONSOLE_PASSWORD}'
+        assert CONSOLE_PASSWORD not in str(standby.rows())
+        assert "Total errors found: 0" in standby.run("onedb", "fsck")

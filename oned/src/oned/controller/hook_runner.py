@@ -58,6 +58,8 @@ class HookRunner:
         """Update a hook's queue size for an added or deleted job, and start its task for a new
         one.
         """
+        if change.before and change.after:  # The job was only encrypted.
+            return
         if row := change.after or change.before:
             hook = int(row["hook"] or 0)
             size = int(row["size"] or 0)

@@ -86,6 +86,8 @@ class Search:
                 self._optional(f"the end of history {history.name}"),
                 _at_end(archive, history, scratch) as store,
             ):
+                # Its credentials must be read like those of the database that will store them.
+                store.offer_key(self._restored.credentials.own_key)
                 self.future.add(store, store.state.applied)
 
     @contextmanager

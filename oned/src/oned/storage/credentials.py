@@ -100,6 +100,7 @@ class Credentials:
 
     Attributes:
         is_protected: the zone protects its credentials.
+        own_key: the key that was last offered, whether or not it is the zone's.
         key_file: reads this server's ``one_key`` again. It is called when the zone changes its key.
     """
 
@@ -108,7 +109,7 @@ class Credentials:
         self.key_file: Callable[[], AttributeCipher | None] = lambda: None
         self._lock = threading.Lock()
         self._zone_key: sealing.KeyRows | None = None
-        self._own_key: AttributeCipher | None = None
+        self.own_key: AttributeCipher | None = None
         self._cipher: _Cipher | None = None
 
     def lacks_key(self) -> bool:
@@ -120,7 +121,7 @@ class Credentials:
         zone_key = sealing.KeyRows.read(reader) if protection.is_on(reader) else None
         if zone_key == self._zone_key:
             return False
-        key = zone_key and (zone_key.complete(self._own_key) or zone_key.complete(self.key_file()))
+        key = zone_key and (zone_key.complete(self.own_key) or zone_key.complete(self.key_file()))
         with self._lock:
             self._zone_key = zone_key
             self._cipher = _Cipher(key.keys) if key else None
@@ -133,7 +134,7 @@ class Credentials:
         Do not call this during a decision, whose markers would then count as pasted.
         """
         with self._lock:
-            self._own_key = own_key
+            self.own_key = own_key
             if self._zone_key and not self._cipher and (key := self._zone_key.complete(own_key)):
                 self._cipher = _Cipher(key.keys)
                 return True

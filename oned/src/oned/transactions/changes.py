@@ -47,6 +47,7 @@ from oned.resources.hooks import shared_calls
 from oned.resources.hooks.call_events import CallEvent, Request
 from oned.resources.hooks.queue import ARGUMENTS_MAX
 from oned.resources.zone.credentials import digests
+from oned.resources.zone.standby.following import apply_archived
 from oned.transactions import audit, templates
 from oned.transactions.effects import Effects
 from oned.transactions.fair_scheduling import pause
@@ -496,7 +497,12 @@ class Changes:
         call = decision.call
         if not call.changes:
             return None
-        is_replayed = call.replicates and self.services.is_read_only
+        # A standby copies encrypted credentials in its replay, and in a promotion without the key.
+        is_replayed = (
+            call.replicates
+            and self.services.is_read_only
+            and (call.method == apply_archived.__name__ or self.services.observed.lacks_key())
+        )
         change = self.services.database.propose(
             Change(call.changes, is_replayed), term=decision.term, configuration=call.configuration
         )

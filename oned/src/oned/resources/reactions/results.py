@@ -91,7 +91,7 @@ def readable(call: Call, name: str, row: OpenOrder) -> Order:
     Raises:
         Failure: the order has encrypted credentials, and this server still lacks the key.
     """
-    if not at_rest.is_sealed(str(row.order)) or not protection.is_on(call.reader):
+    if not protection.is_on(call.reader) or not at_rest.is_sealed(str(row.order)):
         return row.order
     sealing.zones_key(call)
     stored = orders.ROWS.get(call.reader, name)
