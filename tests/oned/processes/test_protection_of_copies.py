@@ -40,7 +40,7 @@ def start(tmp_path, stack):
 
 def add_ann(site):
     site.one.user.allocate("ann", PASSWORD, "core")
-    site.one.user.login("ann", TOKEN, -1, -1)
+    site.one.user.login("ann", TOKEN, -1, 1)
 
 
 def protect(site, code=0):
@@ -118,7 +118,7 @@ def test_an_import_is_protected_and_a_restore_has_its_backups_state(start, tmp_p
     (site.directory / "one_auth").write_text("oneadmin:opennebula")
     site.run("onedb", "import", tmp_path / "old.db", "-f", "--one-key", key)
     site.up()
-    site.one.user.login("ann", TOKEN, -1, -1)
+    site.one.user.login("ann", TOKEN, -1, 1)
     site.run("onedb", "backup", tmp_path / "plain.bck")
     protect(site)
     assert_protected(site)

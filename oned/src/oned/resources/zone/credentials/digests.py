@@ -42,7 +42,8 @@ def _hash_password(draft: Draft, oid: int) -> None:
     sealing.zones_key(draft.call)  # Without the key, an encrypted digest would be overlooked.
     password_hashes.convert(draft, [draft.call.load(User, oid)])
     if oid == ONEADMIN:
-        draft.delete(attributes.ROWS, rebuilds.ADMIN)
+        # Even if this zone has no such row, a standby that replays the change may have one.
+        draft.clear(attributes.ROWS, rebuilds.ADMIN)
 
 
 def _awaits_master(call: Call, oid: int) -> bool:
