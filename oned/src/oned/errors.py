@@ -117,6 +117,10 @@ class Busy(ProposalError):
     """The change was not made: the queue of proposals is full."""
 
 
+class KeyMissing(Busy):
+    """The change was not made: this server lacks the key that encrypts its credentials."""
+
+
 class MembershipPending(ProposalError):
     """The membership was not changed: another change is pending, or the quorum would be lost."""
 

@@ -9,7 +9,7 @@ import pytest
 from lxml import etree
 
 from oned import fsck
-from oned.errors import Busy
+from oned.errors import KeyMissing
 from oned.fsck.content import Content
 from oned.model import standby
 from oned.model.accounts import protection, second_factors, stored_secrets
@@ -238,7 +238,7 @@ def test_a_server_without_the_key_fails_closed_and_recovers(zone, wrong_key):
         zone.domain_password(waiting)
     pasted = text(f'A="{user.factor.secret}"')
     for update in (text(f"TOKEN_PASSWORD={SECRET}"), pasted):
-        with pytest.raises(Busy, match="one_key"):
+        with pytest.raises(KeyMissing, match="one_key"):
             zone.admin("user.update", ALICE.uid, update, 1)
     zone.admin("group.update", 1, pasted, 1)
     zone.admin("user.update", ALICE.uid, text("A=1"), 1)

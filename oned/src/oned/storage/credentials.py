@@ -22,7 +22,7 @@ from functools import lru_cache
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
-from oned.errors import Busy
+from oned.errors import KeyMissing
 from oned.model.accounts import protection, stored_secrets
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
@@ -163,7 +163,7 @@ class Credentials:
         """Return ``change`` as it is to be stored in the database that ``reader`` reads.
 
         Raises:
-            Busy: this server lacks the key, and the change adds or copies a credential.
+            KeyMissing: this server lacks the key, and the change adds or copies a credential.
         """
         if not self.is_protected:
             return change
@@ -215,7 +215,7 @@ def _without_key(change: Change, reader: Reader) -> Change:
     and VMs stopped. In tables without credentials, all markers are quoted.
 
     Raises:
-        Busy: the change has a credential in clear text, or a marker from elsewhere.
+        KeyMissing: the change has a credential in clear text, or a marker from elsewhere.
     """
     stored = Counter[str]()
     for sql, parameters in change.statements:
@@ -230,7 +230,7 @@ def _without_key(change: Change, reader: Reader) -> Change:
         elif (
             _markers(statement.parameters) - stored or _hidden(statement, lambda _: "") != statement
         ):
-            raise Busy(_NO_KEY)
+            raise KeyMissing(_NO_KEY)
         else:
             statements.append(statement)
     return Change(tuple(statements))

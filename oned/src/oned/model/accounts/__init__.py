@@ -12,5 +12,6 @@ disclosure       hides a user's secrets from other callers
 passwords        digests and slow hashes
 second_factors   TOTP and recovery codes
 denials          revocations that a federation's master zone has not stored yet
+stored_secrets   finds the credentials in a row, for their encryption
 services         the password of OpenNebula's own services
 """

@@ -13,7 +13,15 @@ from datetime import UTC, datetime
 from enum import IntEnum, StrEnum
 from typing import TYPE_CHECKING
 
-from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected, TemplateError
+from oned.errors import (
+    Busy,
+    KeyMissing,
+    MembershipPending,
+    NotLeader,
+    OutcomeUnknown,
+    Rejected,
+    TemplateError,
+)
 from oned.errors import ProposalError as _ProposalError
 from oned.model.calls import subjects
 from oned.model.calls.reason_codes import ReasonCode
@@ -239,7 +247,7 @@ def from_proposal(error: _ProposalError) -> Failure:
         case NotLeader():
             return transient(NO_LEADER)
         case Busy():
-            return transient(BUSY)
+            return transient(str(error) if isinstance(error, KeyMissing) else BUSY)
         case MembershipPending():
             reason = str(error) or "another change of the zone's servers is under way, try again"
             return transient(f"Cannot process request, {reason}")
