@@ -16,9 +16,9 @@ from oned.model.accounts import quotas, second_factors
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
-from oned.model.calls.registry import Type
+from oned.model.calls.registry import Method, Type
 from oned.model.tables import repairs
-from oned.resources.accounts import directory_users, provider_users
+from oned.resources.accounts import admin_reset, directory_users, provider_users, suspensions
 from oned.resources.accounts.vdcs.model import Vdc
 from oned.resources.documents import Document
 from oned.resources.zone import audit
@@ -29,7 +29,8 @@ OTHERS = (
     *("cluster.allocate", "cluster.delete", "zone.setbody"),
     *("document.allocate", "document.chmod", "document.chown", "document.delete"),
 )
-ROUNDS_MIN, ROUNDS_MAX = 10, 200
+SUSPEND = Method.internal("suspend", lambda *arguments: suspensions.suspend(*arguments) or "")
+ROUNDS_MIN, ROUNDS_MAX = 8, 40
 ATTRIBUTES = ("OIDC_GROUP", "GROUP_DN", "REQUIRE_SECOND_FACTOR", "VM_USE_OPERATIONS")
 VALUES = {
     **dict.fromkeys(("host_id", "datastore_id", "vnet_id"), (-10,)),
@@ -132,7 +133,11 @@ def random_call(rng, database, method):
         roles = rng.choice((None, gids, frozenset()))
         account = directory_users.Account(f"entry{rng.randrange(2)}", "uid=x", gids, roles)
         return SERVER, [msgspec.json.encode(account).decode()]
-    administrator = replace(SERVER, via="console")
+    if method is admin_reset.RESET:
+        return SERVER, ["zone-0", "oneadmin", "hush-3", rng.random() < 0.5]
+    if method is SUSPEND:
+        return SERVER, [user.oid, user.name]
+    administrator = replace(SERVER, via="api" if method.name == "one.user.login" else "console")
     if method.name == "one.zone.setbody":
         digest = repairs.digest([user.body()])
         user.template.set("VM_USE_OPERATIONS", "hold")
@@ -140,7 +145,7 @@ def random_call(rng, database, method):
     noun = method.name.split(".")[1]
     values = VALUES | {
         "name": [name],
-        "username": [name, user.name],
+        "username": [user.name if method.name == "one.user.login" else name],
         "template": [f"NAME={name} {text}" for text in VALUES["template"]],
         "group_ids": [tuple(sorted(gids))],
         "user_id": [user.oid],
@@ -151,6 +156,8 @@ def random_call(rng, database, method):
     }
     if "quota" not in noun:
         values["id"] = ids(database, noun) or [0]
+    if method.name.endswith("admin"):
+        values["id"] = sorted(user.groups)
     numbers = {Type.INT: (0, 1), Type.BOOLEAN: (False, True)}
     arguments = [
         rng.choice(values.get(parameter.name) or numbers[parameter.type])
@@ -166,13 +173,14 @@ async def test_the_trail_rebuilds_all_groups_and_rights(server, database, seed):
     names = [name for name in registry.names() if name.split(".")[1] in NOUNS]
     methods = [method for method in map(registry.get, names) if method.writes]
     methods += [registry.get(f"one.{name}") for name in OTHERS]
-    methods += [provider_users.SYNCHRONIZE, directory_users.SYNCHRONIZE]
+    methods += [provider_users.SYNCHRONIZE, directory_users.SYNCHRONIZE, SUSPEND, admin_reset.RESET]
     methods += [method for method in methods if method.name.endswith(".allocate")]
     unused = {method.name for method in methods}
     rights = stored_rights(database)
     cursor = 0
     for number in range(ROUNDS_MAX):
-        for method in rng.sample(methods, len(methods)):
+        calls = methods + [method for method in methods if method.name in unused] * 3 * number
+        for method in rng.sample(calls, len(calls)):
             caller, arguments = random_call(rng, database, method)
             applied = database.applied
             try:

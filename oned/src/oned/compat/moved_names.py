@@ -128,6 +128,9 @@ NAMES = {
         "oned.compat.retired:shows_tokens_of_another"
     ),
     "oned.model.accounts.vlans:LEVEL": "oned.compat.retired:VLANS_LEVEL",
+    "oned.model.audit.describing:OBJECTS_MAX": "oned.model.audit.comparing:OBJECTS_MAX",
+    "oned.model.audit.describing:Owner": "oned.compat.audit:Owner",
+    "oned.model.audit.describing:describe": "oned.compat.audit:describe",
     "oned.model.calls.call:Call.deed": "audit_event",
     "oned.model.calls.call:Deed": "oned.model.calls.call:AuditEvent",
     "oned.model.calls.call:PassToNewLeader": "oned.transactions.effects:PassToNewLeader",

@@ -19,7 +19,7 @@ from oned.model.audit.facts import Account, SideTable
 from oned.model.audit.records import CREATED, DELETED, NOBODY, Change, Subject
 from oned.model.audit.template_facts import RIGHTS, Facts, Label, Secret
 from oned.model.calls.call import Call
-from oned.model.pools import markup
+from oned.model.pools import differences
 from oned.model.pools.objects import MODELS, Kind
 from oned.model.tables.entry import Row, Statement
 from oned.model.tables.row_changes import subject
@@ -194,14 +194,16 @@ def _own(
         if after and (mode := facts.permissions(kind, after)):
             change.values = {"permissions": {"new": mode}}
         return None
-    is_head_equal, change.changed = markup.compare_bodies(before[2], after[2], declared.templates)
+    is_head_equal, change.changed = differences.of_bodies(before[2], after[2], declared.templates)
     if len(change.changed) > ATTRIBUTES_MAX:
         _limit_names(change, RIGHTS)
-    if is_head_equal and before[3:5] == after[3:5]:
+    if (
+        before[1] == after[1]
+        and before[3:5] == after[3:5]
+        and (is_head_equal or facts.permissions(kind, before) == facts.permissions(kind, after))
+    ):
         return None
-    old = facts.ownership(kind, before)
-    new = facts.ownership(kind, after)
-    return None if old == new else (old, new)
+    return facts.ownership(kind, before), facts.ownership(kind, after)
 
 
 def _merged(parts: Iterable[Facts]) -> Facts:

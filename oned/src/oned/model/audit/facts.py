@@ -20,7 +20,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.audit.template_facts import Facts, Secret, mappings, of_template
 from oned.model.calls.call import Call
-from oned.model.pools import markup, xml
+from oned.model.pools import differences, xml
 from oned.model.pools.objects import MODELS, Kind, PoolObject
 from oned.model.pools.paths import BodyFields
 from oned.model.pools.reference_sets import REFERENCES
@@ -181,7 +181,7 @@ def _of_quotas(row: Row) -> Facts:
 
     Every new VM rewrites such rows. Without the usage they repeat, so the result is cached.
     """
-    body = markup.without_usage(str(row[1]))
+    body = differences.without_usage(str(row[1]))
     parse = _cached_limits if len(body) <= _CACHED_LENGTH_MAX else _limits
     return parse(_DEFAULT_QUOTAS.get(str(row[0]), "quota"), body)
 

@@ -11,6 +11,7 @@ objects          ``PoolObject``, the base class of models, and ``Kind``
 elements         declares how each attribute of a model is written and read
 xml              renders XML, and parses bodies
 paths            reads and replaces parts of a body without parsing it, with the help of ``markup``
+differences      compares two versions of a body
 search           finds objects by the content of their bodies
 reference_sets   large sets of IDs, stored as rows outside the body
 names            validates names and passwords

@@ -26,13 +26,6 @@ _CLOSE = "]]>"
 _TAG = re.compile(rf"[^<]*+<([^\s/>!]++)[^>]*+>()(?:(?:{USUAL_CDATA}|[^<]*+)()</)?")
 _ODD_CDATA = re.compile(r"<!\[CDATA\[[^<\]]*+(?!\]\]></)")
 _PIECE = re.compile(r"<!\[CDATA\[(.*?)\]\]>|([^<]++)|<.*", re.DOTALL)
-_SECTION = r"<!\[CDATA\[[^\]]*+(?>(?:\](?!\]>)[^\]]*+)*)\]\]>"
-_ITEM = rf"<[^/>]++(?:>(?>(?:{_SECTION}|[^<]++)*)</[^>]++>|/>)"
-_ATTRIBUTE = re.compile(
-    rf"<([^/>]++)(>(?>(?:{_SECTION}|{_ITEM}|</\1><\1>|[^<]++)*)</\1>|/>)|\s++|(?s:.+)"
-)
-"""An attribute's name, and the rest of it and its repetitions. Other text gives empty groups."""
-_USED = re.compile(r"_USED><!\[CDATA\[[^\]]*+")
 _REFERENCE = re.compile(r"&#(x?)(\w+);|&\w+;")
 
 
@@ -174,49 +167,3 @@ def split_vectors(stored: str, name: str, key: str) -> tuple[list[str], list[str
     vectors = list(map(str.__add__, parts[::2], parts[1::2]))
     keys = re.findall(rf"<{key}><!\[CDATA\[(\d+)\]\]></{key}>", stored)
     return (vectors, keys) if not rest and len(vectors) == len(keys) else None
-
-
-def compare_bodies(old: str, new: str, templates: Iterable[str]) -> tuple[bool, list[str]]:
-    """Compare two bodies of an object, whose templates have the given tags, in this order.
-
-    Returns:
-        Whether they are equal up to the first template, and the names of the attributes that were
-        added, changed or removed.
-    """
-    is_head_equal = False
-    names: dict[str, None] = {}
-    old_at = new_at = 0
-    for tag in templates:
-        old_start, old_end = _template_at(old, tag, old_at)
-        new_start, new_end = _template_at(new, tag, new_at)
-        if old_start and not old_at:
-            is_head_equal = new.startswith(old[:old_start])
-        old_content = old[old_start:old_end]
-        new_content = new[new_start:new_end]
-        if old_content != new_content:
-            names |= _changed_attributes(old_content, new_content)
-        old_at, new_at = old_end, new_end
-    return is_head_equal, [*names]
-
-
-def _template_at(body: str, tag: str, at: int) -> tuple[int, int]:
-    """Return where the content of the next template ``tag`` starts and ends; ``at`` if absent."""
-    if (start := find(body, f"<{tag}>", at)) < 0:
-        return at, at
-    if body.endswith(closing := f"</{tag}>", 0, root_end := body.rfind("<")):
-        return start + len(closing) - 1, root_end - len(closing)
-    element = element_at(body, start)
-    return element[1][1:3] if element else (at, at)
-
-
-def _changed_attributes(old: str, new: str) -> dict[str, None]:
-    """Return the names that differ between the contents of two templates, as an ordered set."""
-    before = dict(_ATTRIBUTE.findall(old))
-    after = dict(_ATTRIBUTE.findall(new))
-    return {name: None for name in after | before if name and before.get(name) != after.get(name)}
-
-
-def without_usage(quotas: str) -> str:
-    """Return a stored body of quotas without the amounts that are in use. It has no user's text."""
-    limits, has_usage, _ = quotas.partition("<USAGE>")
-    return _USED.sub("_USED><![CDATA[", limits) + ("</QUOTAS>" if has_usage else "")

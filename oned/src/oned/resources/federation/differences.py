@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from oned.config.settings import VM_OPERATIONS
 from oned.model.access import rules
 from oned.model.access.acl import Rule
 from oned.model.access.callers import ONEADMIN
@@ -16,6 +17,7 @@ from oned.model.accounts import passwords, second_factors
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
+from oned.model.audit.template_facts import mappings
 from oned.model.common.authorship import AUTHORS
 from oned.model.federation.app_jobs import JOBS
 from oned.model.federation.membership import MEMBERS
@@ -24,6 +26,7 @@ from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Row
 from oned.resources.accounts.vdcs.grants import GRANTS, Grant
 from oned.resources.federation.shared import Part
+from oned.template import Template
 
 _OWNERSHIP = slice(3, 8)
 """The columns of a pool's row with the owner, the group and the permissions."""
@@ -63,16 +66,17 @@ def name_of(part: Part, row: Row) -> str:
 def meaning(part: Part, before: Row | None, after: Row | None) -> Meaning:
     """Describe the change from ``before`` to ``after``, where None means that there is no row.
 
-    A deletion never counts as granting rights. A pool object does only if it is a new user, or for
-    certain changes, as to its owner, credentials or groups. Any other row does unless its change is
-    known to be harmless.
+    A deletion never counts as granting rights. A pool object does only if it is a new user, a new
+    group that LDAP or a provider fills, or for certain changes, as to its owner, credentials or
+    groups. Any other row does unless its change is known to be harmless.
     """
     if after is None:
         return Meaning("deleted", grants=False)
     if part.table in (counters.ROWS, JOBS):
         return Meaning("changed", grants=False)
     if before is None:
-        return Meaning("created", grants=part.model in (None, User))
+        is_mapped = part.model is Group and bool(mappings(Group.parse(str(after[2])).template))
+        return Meaning("created", grants=is_mapped or part.model in (None, User))
     if part.table is MEMBERS:
         is_new = after[2] not in ("", before[2])
         return Meaning("another key" if is_new else "changed", grants=is_new)
@@ -97,6 +101,18 @@ def _of_object(part: Part, before: Row, after: Row) -> Iterator[Meaning]:
         was, now = (second_factors.is_required_by(group.template) for group in (old, new))
         if was != now:
             yield Meaning(f"requires {'a' if now else 'no'} second factor", grants=was)
+        former, present = (mappings(group.template) for group in (old, new))
+        for verb, pairs in (("gains", present - former), ("loses", former - present)):
+            for name in sorted({name for name, _ in pairs}):
+                yield Meaning(f"{verb} a value of {name}", grants=verb == "gains")
+        yield from _of_operations(old.template, new.template)
+
+
+def _of_operations(old: Template, new: Template) -> Iterator[Meaning]:
+    """Yield the changes to the rights that an account needs for operations on VMs."""
+    for name in VM_OPERATIONS:
+        if old.values(name) != new.values(name):
+            yield Meaning(f"other {name}", grants=True)
 
 
 def _of_user(old: User, new: User) -> Iterator[Meaning]:
@@ -122,6 +138,7 @@ def _of_user(old: User, new: User) -> Iterator[Meaning]:
     if old.gid != new.gid:
         yield Meaning(f"primary group {new.gid}", grants=True)
     yield from _of_set("groups", old.groups, new.groups)
+    yield from _of_operations(old.template, new.template)
     if set(new.tokens) - set(old.tokens):
         yield Meaning("gains login tokens", grants=True)
     if set(old.tokens) - set(new.tokens):
