@@ -76,8 +76,8 @@ class _Clients:
         for number in range(users):
             name = f"user{number}"
             uid = await _retry(self._http, url, "user.allocate", zone.session, name, name * 3, "")
-            token = await _retry(self._http, url, "user.login", zone.session, name, "", -1, -1)
-            self._passwords[uid] = f"{name}:{name * 3}"
+            self._passwords[uid] = session = f"{name}:{name * 3}"
+            token = await _retry(self._http, url, "user.login", session, name, "", -1, -1)
             self._tokens[uid] = f"{name}:{token}"
         await _retry(self._http, url, "zone.protectcredentials", zone.session, 0)
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from oned.api.logins import password_checks
 from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.api.logins.guessing import TooManyGuesses
 from oned.api.logins.throttle import FREE
@@ -193,3 +194,13 @@ async def test_a_full_queue_asks_for_a_retry_and_counts_no_guess(world, monkeypa
         with pytest.raises(Refused, match="waiting to be hashed, try again"):
             await zone("user.passwd", 2, "other", session=session)
     assert not zone.services.authenticator.has_guesses
+
+
+@scenario
+async def test_a_crowd_that_shares_a_stuck_hash_is_sent_away(world, monkeypatch):
+    zone = await zone_with_alice(world)
+    monkeypatch.setattr(hashing, "THREADS", 0)
+    monkeypatch.setattr(password_checks, "QUEUED_MAX", 2)
+    logins = [world.spawn(attempt(zone, ALICE)) for _ in range(5)]
+    refused, _ = await asyncio.wait(logins, timeout=5)
+    assert [str(task.exception()) for task in refused] == [hashing.BUSY] * 3

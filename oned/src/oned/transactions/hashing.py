@@ -21,8 +21,11 @@ from oned.model.accounts.passwords import HashInput
 THREADS = 2
 """Hashes that run concurrently. Each needs 19 MiB."""
 
-QUEUED_MAX = 1024
-"""Jobs that may wait. Beyond that, the source with the most jobs loses its newest."""
+QUEUED_MAX = 512
+"""Jobs that may wait. Beyond that, the source with the most jobs loses one.
+
+Each holds a connection, so this is half of the default MAX_CONN.
+"""
 
 WRONG_SHARE = 0.25
 """The part of one thread's time that sources of wrong passwords may waste together."""
@@ -45,7 +48,7 @@ class Job:
 
     Attributes:
         expected: the stored hash, if a login is checked. Any other result is a wrong password.
-        is_doubtful: returns True if the source's other jobs should go first.
+        is_doubtful: returns True if the source's other jobs should run first, and be dropped last.
         is_wanted: returns False if the job should be dropped when its turn comes.
         result: the hash, or None if the job was dropped.
     """
@@ -80,9 +83,11 @@ class Hasher:
         """Queue a job, and return its ``result``. If the queue is full, one job is dropped."""
         self._queues.setdefault(job.source, []).append(job)
         if sum(map(len, self._queues.values())) > QUEUED_MAX:
-            newest = max(reversed(self._queues.values()), key=len)[-1]
-            self._dequeue(newest)
-            _resolve(newest, None)
+            longest = max(reversed(self._queues.values()), key=len)
+            doubtful = (queued for queued in reversed(longest) if queued.is_doubtful())
+            dropped = next(doubtful, longest[-1])
+            self._dequeue(dropped)
+            _resolve(dropped, None)
         self._start_jobs()
         return job.result
 

@@ -30,13 +30,19 @@ from oned.model.accounts.passwords import HashInput
 from oned.model.accounts.users import CORE_DRIVER, NO_EGID, User
 from oned.model.calls.failures import transient
 from oned.model.tables.entry import Reader
-from oned.transactions.hashing import BUSY, Hasher, Job
+from oned.transactions.hashing import BUSY, QUEUED_MAX, Hasher, Job
 
 RIGHT_MAX = 65536
 """Users whose right password is remembered. The least recently used is evicted."""
 
 WRONG_MAX = 4096
 """Wrong passwords that are remembered. The least recently used is evicted."""
+
+_CROWDED_WAIT_SECONDS = 1.0
+"""How long an attempt waits for another login's job while ``QUEUED_MAX`` logins are waiting.
+
+Sharing a job must not let a flood hold all connections.
+"""
 
 _ATTEMPTS = 3
 """Jobs for one login. It needs another if its job is dropped, or the stored hash changes."""
@@ -61,6 +67,7 @@ class PasswordChecks:
         self._limiter = limiter
         self._clock = clock
         self._hasher = hasher
+        self._waiting = 0
         self._right: OrderedDict[str, _Right] = OrderedDict()
         self._wrong: OrderedDict[tuple[bytes, str], None] = OrderedDict()
         self._running: dict[tuple[bytes, str], asyncio.Future[str | None]] = {}
@@ -84,9 +91,20 @@ class PasswordChecks:
             self._limiter.check(session, reader(), address, self._clock())
             if attempt == _ATTEMPTS:
                 raise transient(BUSY)
-            job = self._running.get((key, user.password)) or self._start(user, secret, key, address)
-            await asyncio.wait([job])  # This returns after ``_finish``, and cancels nothing.
-            job.result()
+            await self._wait_for_hash(user, secret, key, address)
+
+    async def _wait_for_hash(self, user: User, secret: str, key: bytes, address: str) -> None:
+        """Start or join the job that hashes ``secret``, and wait. There may be no result then."""
+        shared = self._running.get((key, user.password))
+        job = shared or self._start(user, secret, key, address)
+        timeout = _CROWDED_WAIT_SECONDS if shared and self._waiting >= QUEUED_MAX else None
+        self._waiting += 1
+        try:
+            await asyncio.wait([job], timeout=timeout)  # This never cancels the job.
+        finally:
+            self._waiting -= 1
+        if job.done() and (error := job.exception()):
+            raise error
 
     def accept(self, user: User, password: str, key: bytes) -> Accepted | None:
         """Return the login if the password is known to be right without a new hash, or else None.

@@ -271,7 +271,7 @@ class Draft:
         """Delete a row, if it exists."""
         self._set(table, key, None)
 
-    def replace(self, table: Table[R], key: Row, before: R | None, after: R | None) -> None:
+    def replace(self, table: Layout, key: Row, before: Row | None, after: Row | None) -> None:
         """Write ``after`` under ``key``, or delete the row if that is None, without reading it.
 
         ``before`` is the stored row, which the call has already read as part of a range.

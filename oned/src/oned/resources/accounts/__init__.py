@@ -7,6 +7,7 @@ such calls to it.
 - ``users``, ``groups``, ``memberships``, ``administrators``: accounts, and their roles in groups.
 - ``acls``, ``vdcs``: access rules, and the virtual data centers that generate some of them.
 - ``logins``, ``logouts``, ``revocations``: how tokens and console logins begin and end.
+- ``password_hashes``: slow hashes in a zone that protects its credentials.
 - ``second_factors``: one-time codes for the console.
 - ``directory_users``, ``provider_users``: accounts from LDAP and OpenID Connect.
 - ``suspensions``, ``credential_rules``: end their access when the provider drops them.
