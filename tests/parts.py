@@ -166,6 +166,7 @@ SYSTEM = (
             ),
             "tests/oned/storage/test_archive.py",
             "tests/oned/storage/test_backup.py",
+            "tests/oned/storage/test_credentials.py",
             "tests/oned/storage/test_damage.py",
             "tests/operator/convergence/test_federation_recovery_in_a_world.py",
             "tests/operator/convergence/test_fixture_edits.py",

@@ -149,7 +149,9 @@ def _app(body: str, hide: Hide) -> str:
 
 def _document(body: str, hide: Hide) -> str:
     """Hide the consoles' passwords in a document, such as one of OneFlow's services."""
-    return _consoles(_elements(_DOCUMENT_TEXT, body, hide, partial(_matches, _ASSIGNMENT)), hide)
+    if "passwd" in body.lower():  # The pattern is much slower.
+        body = _elements(_DOCUMENT_TEXT, body, hide, partial(_matches, _ASSIGNMENT))
+    return _consoles(body, hide)
 
 
 def _embedded(text: str, hide: Hide) -> str:
