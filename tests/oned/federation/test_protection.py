@@ -252,3 +252,14 @@ async def test_a_standby_follows_and_hashes_its_own_password(world, is_older, pa
     assert passwords.matches(users.by_name(site.zone.database, "oneadmin").password, password)
     assert ("may not be the standby's" in await site.promote("planned")) == (password == "own")
     await assert_protected(world)
+
+
+@scenario
+async def test_a_write_waits_until_the_switch_before_it_is_applied(world):
+    zone = world.add()
+    switching = world.spawn(protect(zone))
+    while not zone.database.in_flight:
+        await asyncio.sleep(0)
+    assert not protection.is_on(zone.database)
+    assert await zone.decide(lambda _call: protection.is_on(zone.database))
+    await switching

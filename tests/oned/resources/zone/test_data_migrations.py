@@ -130,3 +130,17 @@ def test_a_row_can_take_several_entries(old, with_step):
     while not old.decide(migration.is_done):
         old.decide(migration.advance)
     assert not [it for it in Document.load_all(old, range(8)) if list(it.template)]
+
+
+def test_a_key_of_two_columns_resumes_within_its_first(known, monkeypatch):
+    monkeypatch.setattr(data_migrations, "DECLARED", {})
+    visited = []
+    migration = replace(
+        DATA_MIGRATIONS["credentials-hook-log"], step=lambda _draft, key: visited.append(key)
+    )
+    keys = [(hook, execution) for hook in (1, 2) for execution in (0, 9, 10)]
+    known.write(migration.table.insert((*key, 0, 0, "", "")) for key in keys)
+    known.write([PROGRESS.insert(migration.start(known))])
+    while PROGRESS.find(known):
+        known.decide(migration.advance, 2)
+    assert visited == keys
