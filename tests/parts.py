@@ -137,6 +137,7 @@ SYSTEM = (
             "tests/oned/agent/test_lvm_volumes.py",
             *_files("tests/oned/api", "simple_http activation backup_over_http api_limits"),
             "tests/oned/api/test_rights_do_not_grow.py",
+            *_files("tests/oned/api", "audit_changes audit_replay"),
             "tests/oned/cli/test_onedb_command.py",
             *_files("tests/oned/console", "open_forms logins vm_tasks sign_on refused_sign_ons"),
             *_files("tests/oned/controller", "host_probe many_hosts"),

@@ -15,7 +15,9 @@ from tools.commands import ROOT
 
 SOURCE = ROOT / "oned/src/oned"
 
-READER = tuple(f"model/pools/{name}.py" for name in ("markup", "paths", "search", "xml"))
+READER = tuple(
+    f"model/pools/{name}.py" for name in ("differences", "markup", "paths", "search", "xml")
+)
 WITHOUT_BODIES = ("agent/",)
 """It runs on hosts, which never get a body."""
 

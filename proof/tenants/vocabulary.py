@@ -113,7 +113,7 @@ VALUES: dict[str, Sequence[object]] = {
     **dict.fromkeys(("zone.bodies object", "zone.setbody object"), ("vm",)),
     "zone.purge data": ("done",),
     **dict.fromkeys(("zone.audit after", "zone.audit since"), ("0",)),
-    "zone.audit until": ("",),
+    **dict.fromkeys(("zone.audit until", "zone.audit username"), ("",)),
     "zone.audit object": ("vm", "image", "user"),
     "object_id": (-1, -1, 0, 1, 2),
     "repairs": ("[]",),

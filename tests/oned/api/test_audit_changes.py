@@ -1,6 +1,7 @@
 """What a record says about the differences that a call makes, and who may read that."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -16,6 +17,12 @@ from tests.oned.api.audit_trail import ANN, BOB, trail  # noqa: F401
 # ruff: noqa: F811  # fixtures
 
 PADDING = " ".join(f"A{number}=x" for number in range(500))
+
+
+@pytest.fixture
+def config(config):
+    encrypted = {**config.encrypted_attributes, "USER": ("DOOR",)}
+    return replace(config, encrypted_attributes=encrypted)
 
 
 def account(kind, oid, name):
@@ -93,6 +100,14 @@ async def test_a_new_password_is_named_and_a_converted_one_is_not(trail, databas
     records = await trail.read()
     assert (records[-1]["call"], records[-1].get("changes")) == ("convert", None)
     assert digest not in json.dumps(records)
+
+
+async def test_an_attribute_from_before_its_encryption_is_only_named(trail, database):
+    user = User.load(database, 2)
+    user.template.set("DOOR", "hush")
+    database.apply(Change((user.update(),)))
+    assert "DOOR" in (await change_by(trail, "user.delete", 2))["changed"]
+    assert "hush" not in json.dumps(await trail.read())
 
 
 async def test_padding_hides_no_right(trail):

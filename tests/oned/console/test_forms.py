@@ -114,4 +114,4 @@ async def test_refused_pages_and_forms_have_one_audit_record_each(alice, vm, mon
     assert ([it["call"] for it in found[:3]], len(found)) == (calls, 4)
     for it in found:
         assert (it["user"], it["address"], it["error"]) == ("alice", "127.0.0.1", "AUTHORIZATION")
-        assert it["objects"] == [{"type": "vm", "id": vm, "owner": 0}]
+        assert it["objects"] == [{"type": "vm", "id": vm, "owner": 0, "name": "web"}]

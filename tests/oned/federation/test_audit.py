@@ -6,8 +6,10 @@ import xmlrpc.client
 import pytest
 
 from oned.api.steps.request import Envelope
+from oned.model.accounts.groups import Group
 from oned.model.audit import sentences
 from oned.resources.federation import differences, shared
+from oned.template import Template
 from oned.transactions.fair_scheduling import Work
 from tests.oned.federation.scenarios import ALICE, add_user, scenario
 
@@ -83,3 +85,16 @@ def test_no_shared_row_is_named_by_its_table(part):
     name = differences.name_of(part, row)
     assert part.table.name not in name
     assert "/" not in name.partition("(")[0]
+
+
+@pytest.mark.parametrize("text", ["OIDC_GROUP=staff", 'GROUP_DN="cn=staff"', 'TEAM="cn=a,dc=b"'])
+def test_a_new_mapping_of_a_group_grants_rights(text):
+    part = next(part for part in shared.PARTS if part.model is Group)
+    plain, mapped = (
+        Group(oid=0, name="oneadmin", template=Template.parse(content)).row()
+        for content in ("NOTE=staff", text)
+    )
+    for before in (None, plain):
+        assert differences.meaning(part, before, mapped).grants
+    for before in (None, mapped):
+        assert not differences.meaning(part, before, plain).grants
