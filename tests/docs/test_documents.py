@@ -39,7 +39,7 @@ ELSEWHERE |= {"dpkg", "journalctl", "openssl", "pytest", "python3", "ruff", "scp
 ELSEWHERE |= {"apt", "printf", "useradd", "ssh", "ssh-copy-id", "ssh-keyscan", "pip", "su"}
 ELSEWHERE |= {"ceph", "rbd", "ssh-keygen", "test", "tar", "cosign", "sha256sum", "ln"}
 ELSEWHERE |= {"ansible-inventory", "ansible-playbook", "cd", "terraform", "exportfs", "mount"}
-ELSEWHERE |= {"chgrp", "usermod", "vgcreate", "vgextend", "pvcreate"}
+ELSEWHERE |= {"chgrp", "usermod", "vgcreate", "vgextend", "pvcreate", "kcadm.sh"}
 ELSEWHERE |= {"apparmor_parser", "dnf", "firewall-cmd", "sed", "setenforce", "udevadm", "iscsiadm"}
 """Programs of others: the end-to-end tests use them, this test does not know their options."""
 
@@ -53,7 +53,7 @@ def commands(path: Path) -> list[str]:
     lines: list[str] = []
     for _, language, text in BLOCK.findall(path.read_text()):
         if language == "sh":
-            lines += HERE_DOCUMENT.sub("", text).splitlines()
+            lines += HERE_DOCUMENT.sub("", text).replace("\\\n", "").splitlines()
         elif language == "console":
             lines += [line[2:] for line in text.splitlines() if line.startswith("$ ")]
     return [line.split(" #")[0].strip() for line in lines if line.strip()]
@@ -61,6 +61,8 @@ def commands(path: Path) -> list[str]:
 
 def words_of(line: str) -> list[str]:
     """The words of a simple command, without assignments in front and pipes behind."""
+    if subshell := re.fullmatch(r"(?:\w+=\$)?\((.*)\)", line):
+        line = subshell[1]
     words = shlex.split(line.split(" | ", maxsplit=1)[0].split(" > ", maxsplit=1)[0])
     while words and re.fullmatch(r"\w+=.*|sudo", words[0]):
         words.pop(0)
