@@ -302,7 +302,7 @@ SLOW = (
         "services",
         (
             "tests/oned/api/test_ldap_logins.py",
-            "tests/oned/processes/test_calls_between_releases.py",
+            *_files("tests/oned/processes", "calls_between_releases protected_upgrade"),
             "tests/oned/importing/test_import_from_mariadb.py",
             "tests/oned/processes/test_zone_with_mysql.py",
             "tests/oned/storage/test_mysql.py",
