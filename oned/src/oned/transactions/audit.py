@@ -34,7 +34,7 @@ from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.model.calls.registry import Method, integer, string
 from oned.model.pools import objects
 from oned.model.tables import levels
-from oned.model.tables.entry import Row
+from oned.model.tables.entry import Row, Value
 from oned.model.tables.table import Layout
 from oned.telemetry import logs
 from oned.transactions.database import ReplicatedDatabase
@@ -45,7 +45,7 @@ WAITING_MAX = 4096
 REPORT = "report"
 """The decision that queues the hooks of a call which has changed nothing. It needs no record."""
 
-Peek = Callable[[str, int], Any]
+Peek = Callable[[str, Value], Any]
 """Returns the rows that a decision has read with a statement and a key, or None."""
 
 _LOGIN = describing.action("login", string("type"), integer("user_id"))

@@ -62,7 +62,7 @@ class Tenant:
         is_own_call = record.caller_id == self._uid and record.group_id != NOBODY
         if not (is_own_call or owned or names):
             return None
-        fields = records.fields_of(record, details)
+        fields = records.shown(record, details)
         listed = [subject for subject in fields["objects"] if subject["owner"] == self._uid]
         for kind, oid in dict.fromkeys(subject[:2] for subject in subjects):
             if (kind, oid) in owned:

@@ -93,9 +93,11 @@ def _target(sql: str) -> tuple[Layout, slice, bool, str | SideTable] | None:
 
 
 def compare(
-    named: Iterable[_Identity], statements: Sequence[Statement], stored: Stored, call: Call | None
+    named: dict[_Identity, None], statements: Sequence[Statement], stored: Stored, call: Call | None
 ) -> tuple[list[Subject], list[Change], int]:
     """Describe the objects that a call names or writes. Without ``call``, nothing is compared.
+
+    ``named`` is an ordered set of the types and IDs in the call's arguments.
 
     Returns:
         The objects with their owners, in which one that changes hands appears twice; a ``Change``
@@ -106,11 +108,11 @@ def compare(
     subjects = []
     changes = []
     omitted = 0
-    for position, identity in enumerate(dict.fromkeys([*named, *rows, *side_facts])):
+    for position, identity in enumerate({**named, **rows, **side_facts}):
         name, oid = identity
         declared = types[name]
-        if identity in rows:
-            before, after = rows[identity]
+        if written := rows.get(identity):
+            before, after = written
         else:
             before = after = stored(declared.table, (oid,))
         if not (row := after or before):
@@ -139,19 +141,21 @@ def _read(
     statements: Sequence[Statement], stored: Stored, call: Call | None
 ) -> tuple[_Rows, dict[_Identity, list[tuple[Facts, Facts]]]]:
     """Return (before, after) pairs: of the written objects' rows, and of differing side facts."""
-    rows: _Rows = {}
-    side_rows: dict[tuple[_Identity, SideTable, Row], tuple[Any, Any]] = {}
+    rows: dict[Any, tuple[Any, Any]] = {}
+    side_rows: dict[Any, tuple[Any, Any]] = {}
     for statement in statements:
         if not (target := _target(statement.sql)):
             continue
         table, key_at, is_insert, content = target
         key = statement.parameters[key_at]
-        written: dict[Any, tuple[Any, Any]]
-        place: object
+        written: dict[Any, Any]
+        place: Any
         if isinstance(content, str):
-            written, place = rows, (content, key[0])
+            written = rows
+            place = content, key[0]
         elif call and len(key) == len(table.key) and (identity := content.subject(call, key)):
-            written, place = side_rows, (identity, content, key)
+            written = side_rows
+            place = identity, content, key
         else:
             continue
         if place in written:
@@ -197,10 +201,10 @@ def _own(
     is_head_equal, change.changed = differences.of_bodies(before[2], after[2], declared.templates)
     if len(change.changed) > ATTRIBUTES_MAX:
         _limit_names(change, RIGHTS)
-    if (
+    if is_head_equal or (
         before[1] == after[1]
         and before[3:5] == after[3:5]
-        and (is_head_equal or facts.permissions(kind, before) == facts.permissions(kind, after))
+        and facts.permissions(kind, before) == facts.permissions(kind, after)
     ):
         return None
     return facts.ownership(kind, before), facts.ownership(kind, after)

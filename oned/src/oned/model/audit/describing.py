@@ -40,6 +40,7 @@ PLAIN_TEXTS = frozenset(
 )
 
 _SYNONYMS = {"vn": "vnet", "app": "marketapp"}
+_ENCODER = msgspec.json.Encoder()
 _ACL = "acl"
 _ACCOUNTS = ("user_pool", "group_pool", rules.TABLE)
 
@@ -131,16 +132,17 @@ def build_record(
     """
     plan = _plan(method)
     count = len(arguments)
-    named = [
-        (name, arguments[at]) for at, name in plan.objects if at < count and arguments[at] >= 0
-    ]
+    named: dict[tuple[str, int], None] = {}
+    for at, name in plan.objects:
+        if at < count and arguments[at] >= 0:
+            named[name, arguments[at]] = None
     subjects, changes, omitted = comparing.compare(named, statements, stored, call)
-    parameters = {
-        name: value[:TEXT_MAX] if isinstance(value := arguments[at], (str, tuple)) else value
-        for at, name in plan.kept
-        if at < count
-    }
-    details = msgspec.json.encode(
+    parameters = {}
+    for at, name in plan.kept:
+        if at < count:
+            value = arguments[at]
+            parameters[name] = value[:TEXT_MAX] if isinstance(value, (str, tuple)) else value
+    details = _ENCODER.encode(
         Details(
             method.name,
             caller.uname,
@@ -159,7 +161,7 @@ def build_record(
             f"Nothing was changed: an audit record has {RECORD_MAX >> 20} MiB at most. Change fewer"
             " rights at once"
         )
-    is_note = int(not statements)
+    is_note = 0 if statements else 1
     return Record(0, now, caller.uid, caller.gid, is_note, records.pack(subjects), details.decode())
 
 

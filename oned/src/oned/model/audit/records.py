@@ -154,22 +154,29 @@ def pack(subjects: Iterable[Subject]) -> str:
 
     SQL can search it safely, because it contains no user's text.
     """
-    return "," + "".join([f"{kind} {oid} {owner}," for kind, oid, owner in subjects])
+    text = ","
+    for kind, oid, owner in subjects:
+        text += f"{kind} {oid} {owner},"
+    return text
 
 
 def unpack(text: str) -> list[Subject]:
     """Decode the result of ``pack`` to (type, ID, owner) triples."""
-    triples = [part.split() for part in text.split(",") if part]
-    return [(kind, int(oid), int(owner)) for kind, oid, owner in triples]
+    subjects = []
+    for part in text.split(","):
+        if part:
+            kind, oid, owner = part.split()
+            subjects.append((kind, int(oid), int(owner)))
+    return subjects
 
 
-def shown(record: Record) -> dict[str, Any]:
-    """Convert a record to the dictionary that administrators and the log file get as JSON."""
-    return fields_of(record, DECODER.decode(record.details))
+def shown(record: Record, details: Details | None = None) -> dict[str, Any]:
+    """Convert a record to the dictionary that administrators and the log file get as JSON.
 
-
-def fields_of(record: Record, details: Details) -> dict[str, Any]:
-    """Convert a record to a dictionary for JSON, with ``details`` in place of its own."""
+    ``details``, if given, replace the record's own.
+    """
+    if details is None:
+        details = DECODER.decode(record.details)
     names = {}
     changes = []
     for change in details.changes:

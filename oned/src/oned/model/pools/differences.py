@@ -15,11 +15,13 @@ _CLOSE = "]]>"
 _SECTION = r"<!\[CDATA\[[^\]]*+(?>(?:\](?!\]>)[^\]]*+)*)\]\]>"
 _ITEM = rf"<[^/>]++(?:>(?>(?:{_SECTION}|[^<]++)*)(?:</[^>]++>|\Z)|/>)"
 _ATTRIBUTE = re.compile(
-    rf"<([^/>!]++)(>(?>(?:{_SECTION}|{_ITEM}|</\1><\1>|[^<]++)*)(?:</\1>|\Z)|/>)|\s++|(?s:.+)"
+    r"<([^/>!]++)(><!\[CDATA\[[^\]]*+\]\]></\1>(?!<\1>)"  # The usual form is quicker.
+    rf"|>(?>(?:{_SECTION}|{_ITEM}|</\1><\1>|[^<]++)*)(?:</\1>|\Z)|/>)|\s++|(?s:.+)"
 )
 """An attribute's name, and the rest of it and its repetitions. Other text gives empty groups."""
 _VECTOR_TAG = re.compile(r"\]\]></[^>]++><(?:/([^>]++)>|[^>]++><[^!])")
 """The start or end tag of a vector, after a value. Only an end tag's name is captured."""
+_FIRST_VALUE = re.compile(r"<(\w++)><!")
 _USED = re.compile(r"_USED><!\[CDATA\[[^\]]*+")
 _SHORT = 256
 """Templates up to this length are not worth narrowing down."""
@@ -35,8 +37,9 @@ def of_bodies(old: str, new: str, templates: Sequence[str]) -> tuple[bool, list[
         added, changed or removed.
     """
     start = markup.find(old, "<TEMPLATE>")
-    is_head_equal = start > 0 and new.startswith(old[: start + len("<TEMPLATE>")])
-    if is_head_equal and (name := _only_first_value(old, new, start + len("<TEMPLATE>"))):
+    inner = start + len("<TEMPLATE>")
+    is_head_equal = start > 0 and old[:inner] == new[:inner]
+    if is_head_equal and (name := _only_first_value(old, new, inner)):
         return True, [name]
     end = old.rfind(f"</{templates[-1]}>")
     if 0 < start < end and new.startswith(old[start : end + 2], markup.find(new, "<TEMPLATE>")):
@@ -53,13 +56,13 @@ def _only_first_value(old: str, new: str, at: int) -> str:
 
     The bodies must be equal before ``at``. Documents mostly have one long value.
     """
-    name = old[at + 1 : old.find(">", at)]
-    is_only_change = (
-        old.startswith(opening := f"<{name}><!", at)
-        and new.startswith(opening, at)
-        and old[old.find(_CLOSE, old.find("]", at)) :] == new[new.find(_CLOSE, new.find("]", at)) :]
-    )
-    return name if is_only_change and old != new else ""
+    value = _FIRST_VALUE.match(old, at)
+    if not (value and new.startswith(value[0], at)):
+        return ""
+    # The search for a single character skips a long value much more quickly.
+    old_end = old.find(_CLOSE, old.find("]", at))
+    is_rest_equal = old[old_end:] == new[new.find(_CLOSE, new.find("]", at)) :]
+    return value[1] if is_rest_equal and old != new else ""
 
 
 def _contents(body: str, templates: Sequence[str]) -> list[str]:

@@ -55,7 +55,7 @@ def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statem
         )
         if call.has(records.CHANGES_LEVEL):
             write = Write(part.table, key, own, row)
-            _, details.changes, _ = comparing.compare((), [write.statement()], stored, call)
+            _, details.changes, _ = comparing.compare({}, [write.statement()], stored, call)
         subjects = records.pack(_subjects(part, key))
         text = msgspec.json.encode(details).decode()
         yield records.insert(call, Record(0, call.now, NOBODY, SERVER.gid, 0, subjects, text))

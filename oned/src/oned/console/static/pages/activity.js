@@ -28,7 +28,7 @@ function author({ user, via, service, address, author: source }) {
 export function events(page, rows, { hasObjects = true, hasChanges = false } = {}) {
   return table({
     Task: (it) => (it.task ? named(it.task, it.others.map(({ noun, name }) => `${capital(noun)} ${name}`).join(", ")) : h("span.text.wide.cause", it.reason)),
-    Result: (it) => [badge(...RESULTS[it.result]), it.task && it.reason && h("small.note.whole", it.reason), ...(hasChanges && it.changes ? it.changes.map((text) => h("small.note.whole", text)) : [])],
+    Result: (it) => [badge(...RESULTS[it.result]), it.task && it.reason && h("small.note.whole", it.reason), ...(hasChanges && it.changes ? it.changes.map((text) => h("small.note.whole.mono", text)) : [])],
     ...(hasObjects && { Object: (it) => objectOf(page, it) }),
     Who: author,
     When: (it) => h("time", moment(it.time)),
