@@ -286,9 +286,7 @@ class Template:
             by_name = self._attributes
             self._xml = "".join(
                 [
-                    f"<{name}><![CDATA[{value}]]></{name}>"
-                    if type(value := attribute.value) is str  # This saves a call for most.
-                    else element(name, value)
+                    element(name, attribute.value)
                     for name in sorted(by_name)
                     for attribute in by_name[name]
                 ]

@@ -12,11 +12,11 @@ from collections.abc import Sequence
 from oned.model.pools import markup
 
 _CLOSE = "]]>"
+_TAG_LENGTH = len("<TEMPLATE>")
 _SECTION = r"<!\[CDATA\[[^\]]*+(?>(?:\](?!\]>)[^\]]*+)*)\]\]>"
 _ITEM = rf"<[^/>]++(?:>(?>(?:{_SECTION}|[^<]++)*)(?:</[^>]++>|\Z)|/>)"
 _ATTRIBUTE = re.compile(
-    r"<([^/>!]++)(><!\[CDATA\[[^\]]*+\]\]></\1>(?!<\1>)"  # The usual form is quicker.
-    rf"|>(?>(?:{_SECTION}|{_ITEM}|</\1><\1>|[^<]++)*)(?:</\1>|\Z)|/>)|\s++|(?s:.+)"
+    rf"<([^/>!]++)(>(?>(?:{_SECTION}|{_ITEM}|</\1><\1>|[^<]++)*)(?:</\1>|\Z)|/>)|\s++|(?s:.+)"
 )
 """An attribute's name, and the rest of it and its repetitions. Other text gives empty groups."""
 _VECTOR_TAG = re.compile(r"\]\]></[^>]++><(?:/([^>]++)>|[^>]++><[^!])")
@@ -36,16 +36,20 @@ def of_bodies(old: str, new: str, templates: Sequence[str]) -> tuple[bool, list[
         Whether they are equal up to the first template, and the names of the attributes that were
         added, changed or removed.
     """
-    start = markup.find(old, "<TEMPLATE>")
-    inner = start + len("<TEMPLATE>")
+    start = old.find("<TEMPLATE>")
+    if "!" in old[:start]:  # That may be a user's text, in a CDATA section.
+        start = markup.find(old, "<TEMPLATE>")
+    inner = start + _TAG_LENGTH
     is_head_equal = start > 0 and old[:inner] == new[:inner]
     if is_head_equal and (name := _only_first_value(old, new, inner)):
         return True, [name]
     end = old.rfind(f"</{templates[-1]}>")
-    if 0 < start < end and new.startswith(old[start : end + 2], markup.find(new, "<TEMPLATE>")):
+    new_start = start if is_head_equal else markup.find(new, "<TEMPLATE>")
+    if 0 < start < end and new.startswith(old[start : end + len("</")], new_start):
         return is_head_equal, []
     names = []
-    for before, after in zip(_contents(old, templates), _contents(new, templates), strict=True):
+    old_contents = _contents(old, templates, start)
+    for before, after in zip(old_contents, _contents(new, templates, new_start), strict=True):
         if before != after:
             names += _changed_attributes(before, after)
     return is_head_equal, [*dict.fromkeys(names)]
@@ -65,12 +69,13 @@ def _only_first_value(old: str, new: str, at: int) -> str:
     return value[1] if is_rest_equal and old != new else ""
 
 
-def _contents(body: str, templates: Sequence[str]) -> list[str]:
-    """Return the content of each of a body's templates; "" for a missing one."""
-    contents = []
+def _contents(body: str, templates: Sequence[str], at: int) -> list[str]:
+    """Return the content of each template; "" for a missing one. The first is at ``at``, or -1."""
+    contents: list[str] = []
     end = 0
     for tag in templates:
-        at = markup.find(body, f"<{tag}>", end)
+        if contents:
+            at = markup.find(body, f"<{tag}>", end)
         start = end
         if at > 0 and body.endswith(closing := f"</{tag}>", 0, root_end := body.rfind("<")):
             start, end = at + len(closing) - 1, root_end - len(closing)
@@ -109,7 +114,8 @@ def _narrowed(old: str, new: str) -> tuple[str, str]:
     opening = ""
     if (last_equal := old.rfind("]]></", 0, prefix)) >= 0:
         start = old.index(">", last_equal + len(_CLOSE)) + 1
-        if (vector := _VECTOR_TAG.search(old, last_equal)) and vector[1]:
+        may_have_vector = old.count("></", last_equal) > old.count("]]></", last_equal)
+        if may_have_vector and (vector := _VECTOR_TAG.search(old, last_equal)) and vector[1]:
             opening = f"<{vector[1]}>"
     first_equal = old.find("]]></", length - suffix)
     end = length if first_equal < 0 else first_equal + len(_CLOSE)
