@@ -112,7 +112,10 @@ class Features:
         assert (refusal[:3], "belongs to another account" in refusal) == ("401", True)
 
     async def check_suspension(self, follower):
-        """A new follower keeps a suspension that its old leader cannot store, until it leads."""
+        """A new follower keeps a suspension that its old leader cannot store, until it leads.
+
+        The level is held, so the user is only disabled.
+        """
         zone = self.zone
         user = "oidc-0"
         self.provider.claims = {"sub": user, "preferred_username": user, "groups": []}
@@ -122,8 +125,11 @@ class Features:
             assert "None of your groups" in refusal
             await asyncio.to_thread(zone.promote, follower)
             await asyncio.to_thread(
-                zone.until, lambda: "AUTH_SUSPENDED" in zone.call("one.userpool.info"), "suspended"
+                zone.until, lambda: "<ENABLED>0<" in zone.call("one.userpool.info"), "disabled"
             )
+            pool = ET.fromstring(zone.call("one.userpool.info"))
+            assert pool.find(".//AUTH_SUSPENDED") is None
+            zone.call("one.user.enable", int(pool.findtext(f"USER[NAME='{user}']/ID")), True)
             await self._check_sign_on(browser, user)
 
     async def _check_onegate(self, http, port):

@@ -34,7 +34,7 @@ RECOVERY = 2
 """The federation level with recorded expulsions and revocations, and replaceable keys."""
 
 PROTECTION = 3
-"""The federation level at which credentials can be protected, so passwords may be salted."""
+"""The federation level at which passwords may be salted, and users may be suspended."""
 
 FEDERATION_LEVEL = PROTECTION
 """The newest version of the shared rows and the messages that this release knows."""

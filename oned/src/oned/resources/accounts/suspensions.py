@@ -15,6 +15,7 @@ from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import transient
+from oned.model.federation import membership
 from oned.resources.accounts import directory_users, memberships, revocations
 
 _LABEL = "AUTH_SUSPENDED"
@@ -32,7 +33,8 @@ def _label(_draft: Draft, user: User) -> None:
 def suspend(call: Call, uid: int, name: str) -> None:
     """Suspend the user with this ID and name, if they are enabled and have a provider.
 
-    While a server or zone is too old to store stamps, the user is disabled as by an administrator.
+    Until the levels of all zones allow suspensions, the user is disabled as by an administrator.
+    An older server that disabled a suspended user would leave the provider free to enable them.
 
     Raises:
         Failure: this zone can neither change the user nor store a denial.
@@ -41,7 +43,8 @@ def suspend(call: Call, uid: int, name: str) -> None:
     if user is None or user.name != name or not (user.enabled and user.has_provider):
         return
     call.audit_event = describing.by_leader("user.suspend")
-    denial = Denial(uid, ACCOUNT, name, f"a{revocations.new_stamp(call)}", PROVIDER)
+    author = PROVIDER if membership.has_level(call.reader, membership.PROTECTION) else ONEADMIN
+    denial = Denial(uid, ACCOUNT, name, f"a{revocations.new_stamp(call)}", author)
     is_recorded = revocations.are_recorded(call.reader)
     with Draft(call) as draft:
         if call.membership.writes_shared:
