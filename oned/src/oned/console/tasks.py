@@ -77,6 +77,7 @@ _METHODS = {
     "user.enrollfactor": "Set up a second factor",
     "user.handover": "Transfer ownership",
     "user.move": "Change group",
+    "user.shorten_tokens": "Shorten tokens",
     "user.suspend": "Suspend",
     "user.login": "Change login tokens",
     "user.logout": "Log out",

@@ -6,11 +6,12 @@ import pytest
 
 from oned.config.oidc import OidcSettings
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import Factor, User
+from oned.model.accounts.users import NEVER, NO_EGID, Factor, LoginToken, User
 from oned.model.calls.failures import Failure
+from oned.model.tables.levels import Level
 from oned.resources.accounts import suspensions
 from oned.resources.vms import callers
-from tests.oned.resources.support.decisions import ONEADMIN
+from tests.oned.resources.support.decisions import ONEADMIN, Known
 
 TEAM = 100
 LEAD, PEER, LOCAL, ADMIN = 2, 3, 4, 5
@@ -120,3 +121,31 @@ def test_groups_can_be_taken_away_by_hand_but_not_given(known):
     for method in ("addgroup", "chgrp"):
         with pytest.raises(Failure, match="manually managed"):
             known(ONEADMIN, f"one.user.{method}", ADMIN, TEAM)
+
+
+@pytest.fixture
+def former(driver):
+    """Return a zone of release 0.5's level, whose user 2 has a provider and is an administrator."""
+    zone = Known(Level.FITNESS)
+    zone(ONEADMIN, "one.user.allocate", "carol", "carol", driver, (0,))
+    return zone
+
+
+def test_a_zone_that_can_be_rolled_back_only_disables(former):
+    former.decide(suspensions.suspend, 2, "carol")
+    user = User.load(former, 2)
+    assert (user.is_locked_out, user.groups) == (True, {1})
+    assert "AUTH_SUSPENDED" not in user.template
+
+
+def test_an_upgrade_shortens_the_tokens_from_before_an_account_was_linked(former):
+    now = former.now
+    expiries = [NEVER, now + 10**8, now + 60]
+    for uid in (0, 2):
+        user = User.load(former, uid)
+        user.tokens = [LoginToken(str(expires), expires, NO_EGID) for expires in expiries]
+        former.write([user.update()])
+    former.raise_level()
+    former.migrate()
+    assert [token.expires for token in User.load(former, 0).tokens] == expiries
+    assert [token.expires - now for token in User.load(former, 2).tokens] == [86400, 86400, 60]
