@@ -303,6 +303,7 @@ class FixtureReconciler:
             zone_secrets=await list_zone_secrets(self.kube, namespace),
             passwords=await list_passwords(self.kube, namespace),
             verified_hashes=memory.verified_hashes if memory else {},
+            oidc_sets_groups=zone.spec.oidc is None or zone.spec.oidc.groups_claim != "",
         )
         connection = Connection(ZoneObjects(self.zone_api, address, credentials.session), cloud)
         if memory is not None and unclaimed.is_just_restored(cloud):
