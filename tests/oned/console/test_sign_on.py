@@ -27,6 +27,7 @@ from oned.resources.zone.restores import copies
 from oned.server.probes.identity_providers import OpenId
 from tests.oned.api.conftest import ONEADMIN, Client
 from tests.oned.console import openid
+from tests.oned.console.authenticator_app import code
 from tests.oned.console.browser import submit
 from tests.oned.console.openid import begin, finish
 from tests.oned.console.signing_on import carol, config, log_in, provider, settings, user
@@ -54,6 +55,26 @@ async def test_the_first_login_creates_the_user_and_later_ones_follow_the_groups
     assert await log_in(groups="ops", preferred_username="renamed") == "carol"
     assert (user().gid, user().groups, user("renamed")) == (OPS, {OPS}, None)
     assert (await carol.log_in("carol", user().password)).status == 401
+
+
+async def test_enrolling_a_factor_does_not_prolong_a_login(carol, log_in, clock, config):
+    await log_in()
+    clock["ahead"] = config.console.session_seconds - 100
+    asked = await (await carol.send("POST", "session/enroll", {})).json()
+    answer = {"challenge": asked["challenge"], "code": code(asked["secret"], clock["ahead"])}
+    response = await carol.send("POST", "session/code", answer)
+    carol.ticket = response.cookies["onezone_session"].value
+    assert await carol.is_in()
+    clock["ahead"] += 101
+    assert not await carol.is_in()
+
+
+async def test_the_console_can_lock_out_a_suspended_user(admin, log_in, user):
+    await log_in()
+    await log_in(groups=[])
+    assert (await admin.view(view="user", id=user().oid))["data"]["is_suspended"]
+    await submit(admin, "user-disable", user().oid)
+    assert user().is_locked_out
 
 
 async def test_the_provider_does_not_replace_a_required_second_factor(carol, log_in, one):

@@ -109,7 +109,13 @@ class Logins:
         """
         answer = await guards.read_json(request, Answer)
         address = self._services.clients.address(request)
-        return self.admit(request, await self._factors.check(answer, address), "totp")
+        holder = await self._factors.check(answer, address)
+        challenge = Ticket.parse(answer.challenge)
+        assert challenge is not None
+        now = int(self._services.sources.expiry_time())
+        # A login counts from the provider's check, or enrolling a factor would prolong it.
+        elapsed = max(now - challenge.began, 0) if holder.user.has_provider else 0
+        return self.admit(request, holder, "totp", elapsed=elapsed)
 
     async def offer_factor(self, request: web.BaseRequest) -> web.Response:
         """Respond to a logged-in user with a new second factor to enrol, and its challenge.
@@ -123,22 +129,25 @@ class Logins:
             raise LoggedOut
         if second_factors.has_one(holder.user):
             raise Refusal(409, "You have a second factor already")
-        return guards.json_response(self._factors.ask(holder, services.clients.address(request)))
+        address = services.clients.address(request)
+        return guards.json_response(self._factors.ask(holder, address, began=viewer.ticket.began))
 
     def admit(
-        self, request: web.BaseRequest, holder: Holder, way: str = "password"
+        self, request: web.BaseRequest, holder: Holder, way: str = "password", *, elapsed: int = 0
     ) -> web.Response:
         """Issue a ticket to an authenticated user, audit the login, and respond with the cookie.
 
         Every login method, named by ``way``, ends here. If a second-factor code is still needed,
-        the response is instead a 401 with a ``challenge``.
+        the response is instead a 401 with a ``challenge``. The ticket expires ``elapsed`` seconds
+        sooner than usual.
         """
         address = self._services.clients.address(request)
         has_code = holder.proof is Proof.CODE
         if not has_code and second_factors.is_asked(self._services.database.reader, holder.user):
             asked = self._factors.ask(holder, address)
             return guards.json_response(asked | {"error": "Enter your second factor's code"}, 401)
-        ticket = self._services.tickets.issue(holder, self._services.config.console.session_seconds)
+        seconds = max(self._services.config.console.session_seconds - elapsed, 0)
+        ticket = self._services.tickets.issue(holder, seconds)
         _log.info("console login", uid=ticket.uid, address=address)
         self._services.audit.login(holder.user.name, address, via="console", way=way)
         response = guards.json_response({"user": holder.user.name})

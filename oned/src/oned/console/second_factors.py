@@ -47,8 +47,10 @@ class SecondFactors:
         self._api = api
         self._services = api.services
 
-    def ask(self, holder: Holder, address: str) -> Json:
+    def ask(self, holder: Holder, address: str, *, began: int = 0) -> Json:
         """Return a new challenge, plus a secret, QR image and recovery codes if none is enrolled.
+
+        ``began`` is the time of the login in which the user asks to enrol, or 0 for a new login.
 
         Raises:
             Refusal: the user has a kind of factor that the console cannot check. This is audited.
@@ -59,7 +61,8 @@ class SecondFactors:
         if factors.has_one(user) and not factors.generator(secret):
             self._record(holder, address, "UNSUPPORTED_FACTOR")
             raise Refusal(403, _UNSUPPORTED)
-        ticket = services.tickets.issue(holder._replace(proof=Proof.PENDING), CHALLENGE_SECONDS)
+        pending = holder._replace(proof=Proof.PENDING)
+        ticket = services.tickets.issue(pending, CHALLENGE_SECONDS, began=began)
         asked: Json = {"challenge": str(ticket)}
         if secret:
             return asked

@@ -63,6 +63,11 @@ class Ticket(NamedTuple):
         match = _TICKET.fullmatch(text)
         return cls(int(match[1]), match[2], int(match[3]), match[4]) if match else None
 
+    @property
+    def began(self) -> int:
+        """The time of the login, in seconds since the epoch."""
+        return int(self.login_id[:10])
+
     def __str__(self) -> str:
         return PREFIX + ".".join(map(str, self))
 
@@ -100,10 +105,11 @@ class Tickets:
         self._sources = sources
         self._ended: OrderedDict[str, None] = OrderedDict()
 
-    def issue(self, holder: Holder, seconds: int) -> Ticket:
+    def issue(self, holder: Holder, seconds: int, *, began: int = 0) -> Ticket:
         """Return a new signed ticket for a user who has just been authenticated.
 
         It expires after ``seconds``, or with the holder's login token if that is earlier.
+        ``began`` is the time of the login that the ticket continues, or 0 for a new login.
 
         Raises:
             Failure: this server has no key.
@@ -115,7 +121,7 @@ class Tickets:
         token = holder.token
         if token and token.expires != users.NEVER:
             expires = min(expires, token.expires)
-        ticket = Ticket(holder.user.oid, f"{now:010}-{self._sources.token(8)}", expires)
+        ticket = Ticket(holder.user.oid, f"{began or now:010}-{self._sources.token(8)}", expires)
         signature = _sign(cipher, ticket, holder, holder.user.password)
         if password_hashes.has_digest(holder.user) and self._may_sign_twice():
             signature += _sign(cipher, ticket, holder, None)
@@ -146,7 +152,7 @@ class Tickets:
     def is_current(self, ticket: Ticket) -> bool:
         """Return True unless a ticket is expired, dated in the future, or ended on this server."""
         now = self._sources.expiry_time()
-        if is_future(int(ticket.login_id[:10]), now):  # it would outlast its lifetime
+        if is_future(ticket.began, now):  # it would outlast its lifetime
             return False
         return now < ticket.expires and ticket.login_id not in self._ended
 

@@ -21,7 +21,7 @@ from oned.console.views.base import Json, View, number
 from oned.console.views.objects import ObjectView
 from oned.console.views.pools import POOLS, QUOTA_TABLES
 from oned.model.access.permissions import Right
-from oned.model.accounts import quotas, second_factors, services
+from oned.model.accounts import denials, quotas, second_factors, services
 from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -158,6 +158,7 @@ class UserView(ObjectView):
             "more_keys": len(lines) - len(keys),
             "quotas": list(_quota_rows(Names(self.viewer), user)),
             "is_service": stored.name == services.NAME,
+            "is_suspended": denials.add_to(call.reader, stored).is_suspended,
             "owns": await self._owns(call, stored),
         }
 

@@ -77,11 +77,13 @@ export const user = {
     if (!main) return null;
     const button = buttonFor(main);
     const isFixed = main.id === ONEADMIN || main.is_service;
-    const ending = [main.group === "enabled" ? button("Disable", "user-disable") : button("Enable", "user-enable"), deleteButton("user", main, "users")];
+    const isEnabled = main.group === "enabled";
+    const ending = [!isEnabled && button("Enable", "user-enable"), (isEnabled || main.is_suspended) && button("Disable", "user-disable"), deleteButton("user", main, "users")];
     return [
       heading(main.name, { parent: ["users", "Users"], beside: state(main) },
         main.may_manage && [!main.is_service && button("Change password", "user-password"), !isFixed && [button("Change group", "user-move"), ending]]),
       main.is_service && callout("info", "This is a service account", h("p", "Sunstone and OneFlow log in with it to act for other users.")),
+      main.is_suspended && callout("info", "This user is suspended", h("p", "Their identity provider no longer admits them. If it does again, they can log in, unless you disable them.")),
       userFacts(page, main),
       main.owns && ownsCard(main),
       quotasCard("user", main),
