@@ -45,6 +45,8 @@ def test_a_clear_value_applies(text, field, value):
         ("AUDIT=[ENABLED=NO]\nAUDIT=[ENABLED=YES]", "audit.enabled", True),
         ("AUDIT=900", "audit.days", 0),
         ("AUDTI=[DAYS=900]", "audit.days", 900),
+        ("AUDITING=[DAYS=900]", "audit.days", 900),
+        ("LOG_AUDIT=[SIZE_MB=1G]", "audit.size_mb", 1024),
         ("AUDIT_DAYS=900", "audit.days", 900),
         ("AUDIT_RETENTION=900", "audit.days", 0),
         ("AUDIT_LOG_DAYS=900", "audit.days", 0),

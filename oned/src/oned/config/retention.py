@@ -174,7 +174,7 @@ def _elsewhere(
         if isinstance(vector := attribute.value, Vector):
             if is_similar:
                 yield from _misspelt_items(setting, vector, attribute.line)
-            if is_similar and name in vector:
+            if (is_similar or own in stray) and name in vector:
                 yield _Doubt(attribute.line, f"is set in {stray}", setting.read(vector[name]))
         elif stray in (name, f"{own}_{name}"):
             yield _Doubt(attribute.line, f"belongs in {own} = [ … ]", setting.read(vector))
