@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import os
+import shutil
 import sqlite3
 
 import pytest
@@ -327,3 +328,15 @@ def test_the_page_cache_is_refreshed_in_slices_once_for_each_pass(store, monkeyp
         store._engine.forget_cache(restart=restart)
     dropped = [(start, length) for start, length, how in advice if how == os.POSIX_FADV_DONTNEED]
     assert dropped == [(start, size) for start in (*starts, 0)]
+
+
+def test_erasing_former_credentials_waits_for_room_on_the_disk(store, monkeypatch):
+    store.write(write(entry(2, "former secret"), apply_to=2))
+    wal = store.path.with_name("one.db-wal")
+    nearly_full = shutil.disk_usage(wal)._replace(free=4096)
+    with monkeypatch.context() as patch:
+        patch.setattr(shutil, "disk_usage", lambda _path: nearly_full)
+        assert not store.erase_remnants()
+    assert b"former secret" in wal.read_bytes()
+    assert store.erase_remnants()
+    assert b"former secret" not in wal.read_bytes()

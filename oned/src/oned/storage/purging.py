@@ -6,9 +6,11 @@ old records, in unused parts of the database file, and in its write-ahead log.
 
 from __future__ import annotations
 
+import shutil
+
 from oned.model.accounts import protection
 from oned.raft.types import Index
-from oned.storage.engine import DriverError, translated
+from oned.storage.engine import WAL_BYTES, DriverError, translated
 from oned.storage.writing import PAGE, Writing
 
 PURGE_BYTES = 2 << 20
@@ -43,18 +45,22 @@ class Purging(Writing):
     def erase_remnants(self) -> bool:
         """Rebuild a small database file, zero the write-ahead log, and record that in the file.
 
-        Return False if a reader has prevented it, so that it must be repeated. In a large file,
-        SQLite has only zeroed what was deleted, which can miss copies of rows that it has moved.
+        Return False if a reader or a nearly full disk has prevented it, so that it must be
+        repeated. In a large file, SQLite has only zeroed what was deleted, which can miss copies of
+        rows that it has moved.
         """
         execute = self._writer.execute
         try:
+            # Running out of space would fail the database, on all servers at about the same time.
+            if shutil.disk_usage(self._engine.path.parent).free < VACUUM_BYTES + WAL_BYTES:
+                return False
             with self._writer_lock:
                 (size,) = execute(
                     "SELECT (page_count - freelist_count) * page_size"
                     " FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
                 ).fetchone()
                 if size <= VACUUM_BYTES and not self._has_vacuumed:
-                    self._has_vacuumed = True  # A full disk must not fail it again and again.
+                    self._has_vacuumed = True  # Once, even if it or the next step fails.
                     execute("PRAGMA temp_store=MEMORY")
                     execute("VACUUM")
                     execute("PRAGMA temp_store=DEFAULT")
