@@ -95,12 +95,14 @@ def test_the_life_of_the_key(zone):
     assert zone.accepts(token) == zone.accepts(marker) == {False}
     assert "one_key" in zone.attempt("vm.allocate", VM, False)[1]
     zone.call("user.update", 2, "A=1", 1)
+    shown = etree.tostring(etree.fromstring(zone.call("user.info", 2)).find("TEMPLATE")).decode()
     zone.call("vm.action", "poweroff", 1)
     until(lambda: "<STATE>8<" in zone.call("vm.info", 1))
     key_file.write_text("2" * 32)
     for server in zone.listed():
         until(lambda at=server: CONSOLE_PASSWORD in zone.attempt("vm.info", 1, server=at)[1])
     assert zone.accepts(token) == {True}
+    assert "encrypted credential" in str(zone.attempt("user.update", 2, shown, 0))
 
     zone.restart_with("4" * 32)
     zone.call("zone.adoptkey", 0, "", True)

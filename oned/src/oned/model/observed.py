@@ -40,6 +40,8 @@ class Observed:
     """Reads this server's ``one_key``, which may be newer than the key that it has loaded."""
     lacks_key: Callable[[], bool] = bool
     """Returns True while this server cannot decrypt the zone's protected credentials."""
+    has_marker: Callable[[str], bool] = lambda _text: False
+    """Returns True if a text contains an encrypted credential that this server can decrypt."""
     peer_keys: Mapping[str, str] | None = None
     """The fingerprint of each peer's ``one_key``, or "" if it has none. None without a probe."""
 

@@ -23,3 +23,4 @@ def connect(store: Store, services: TransactionServices, recovered: Callable[[],
     store.offer_key(services.vault.read())
     services.vault.reloaded = reloaded
     services.observed.lacks_key = store.credentials.lacks_key
+    services.observed.has_marker = store.credentials.has_marker

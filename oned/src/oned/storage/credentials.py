@@ -65,6 +65,10 @@ class _Cipher:
         except (InvalidTag, ValueError):
             return None
 
+    def has_marker(self, text: str) -> bool:
+        """Return True if ``text`` contains a genuine marker."""
+        return any(self._decrypt(marker[1]) is not None for marker in MARKER.finditer(text))
+
     def quoted(self, marker: re.Match[str]) -> str:
         """Return a matched marker quoted if it is genuine, and otherwise unchanged."""
         return marker[0] if self._decrypt(marker[1]) is None else _quoted(marker)
@@ -115,6 +119,11 @@ class Credentials:
     def lacks_key(self) -> bool:
         """Return True if the zone is protected, and this server does not have its key."""
         return self.is_protected and self._cipher is None
+
+    def has_marker(self, text: str) -> bool:
+        """Return True if ``text`` contains a marker that this server can decrypt."""
+        cipher = self._cipher
+        return cipher is not None and cipher.has_marker(text)
 
     def follow(self, reader: Reader) -> bool:
         """Read whether the zone is protected, and by which key. Return True if that has changed."""

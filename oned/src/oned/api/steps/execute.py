@@ -21,7 +21,8 @@ from oned.api.steps.route import Routing
 from oned.api.xmlrpc import write_success
 from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Failure, zone_disabled
+from oned.model.calls.failures import Failure, action_error, zone_disabled
+from oned.model.calls.registry import Method
 from oned.model.common.lists import Listing, Stream
 from oned.resources.accounts import receipts
 from oned.resources.hooks import call_events
@@ -59,15 +60,28 @@ class Execution:
         method = request.method
         services.check_level(method)
         arguments = method.bind(request.parameters)
-        if method.writes and request.receipt:
-            return self._write_once(request, arguments, caller)
         if method.writes:
+            self._refuse_encrypted_credentials(method, arguments)
+            if request.receipt:
+                return self._write_once(request, arguments, caller)
             check_session = partial(self._authentication.check_session, request)
             return self._changes.carry_out(method, arguments, caller, check_session)
         if not method.when_disabled and services.zone_disabled:
             raise zone_disabled()
         attempt = partial(self._read, request, arguments)
         return slicing.read(services, method.name, caller, attempt)
+
+    def _refuse_encrypted_credentials(self, method: Method, arguments: list[Any]) -> None:
+        """Raise ``Failure`` if a template has a credential as a server without the key shows it.
+
+        A client that writes back what it has read would replace the credential by that text.
+        """
+        for position, parameter in enumerate(method.parameters):
+            if parameter.is_template and self._services.observed.has_marker(arguments[position]):
+                raise action_error(
+                    "Nothing was changed: the template has an encrypted credential (oned-sealed:),"
+                    " as a server without one_key shows it. Read the object from the leader"
+                )
 
     async def _write_once(self, request: Request, arguments: list[Any], caller: Caller) -> bytes:
         """Run a write with ``request.receipt`` as its idempotency key, and return the response.
