@@ -142,7 +142,7 @@ SYSTEM = (
             *_files("tests/oned/console", "open_forms logins vm_tasks sign_on refused_sign_ons"),
             *_files("tests/oned/controller", "host_probe many_hosts"),
             *_files("tests/oned/federation", "faults shared_marketplaces recovery rejoining"),
-            *_files("tests/oned/federation", "standbys adoption denials protection"),
+            *_files("tests/oned/federation", "standbys adoption denials protection admin_reset"),
             "tests/oned/federation/test_scopes.py::test_no_local_method_writes_a_shared_row",
             "tests/oned/fitness/test_hosts.py",
             *_files("tests/oned/importing", "imported_lvm imported_disks import_findings"),

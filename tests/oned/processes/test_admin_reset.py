@@ -1,10 +1,12 @@
-"""oneadmin gets back into a protected zone of three servers, with ``oned reset-admin``."""
+"""Logins to a protected zone of three servers, and oneadmin's way back in."""
 
+import base64
 import hashlib
 import json
 import os
 import subprocess
 import sys
+import xmlrpc.client
 from pathlib import Path
 
 import msgspec
@@ -16,6 +18,7 @@ from tests.oned.processes.mixed_zone import MixedZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
+USERS = 32
 FACTOR = "SUNSTONE=[TWO_FACTOR_AUTH_SECRET=JBSWY3DPEHPK3PXP]"
 
 
@@ -24,7 +27,13 @@ def zone(tmp_path_factory):
     running = MixedZone(tmp_path_factory.mktemp("reset") / "zone")
     try:
         running.up()
+        for number in range(USERS):
+            call(running, "one.user.allocate", f"user-{number}", "secret", "core", [0])
         running.until(lambda: succeeds(running, "one.zone.protectcredentials", 0), "it is accepted")
+        leader = running.leader()
+        assert running.status(leader)["credentials"] == "converting"
+        running.kill(leader)
+        running.up()
         running.until(
             lambda: running.status(running.leader())["credentials"] == "protected", "it is done"
         )
@@ -57,6 +66,25 @@ def reset(zone, login, *options):
         text=True,
         check=False,
     )
+
+
+def test_a_failover_has_left_no_password_unconverted(zone):
+    assert call(zone, "one.userpool.info").count("$argon2id$") == USERS + 1
+
+
+def test_any_request_to_a_follower_may_be_a_passwords_first(zone):
+    endpoint = zone.named(zone.order(2)[0])["endpoint"]
+    with xmlrpc.client.ServerProxy(endpoint) as proxy:
+        assert proxy.one.user.allocate("user-0:secret", "bob", "his own", "core")[0]
+        large = f'NAME=large A="{"a" * 100_000}"'
+        assert proxy.one.template.allocate("user-1:secret", large)[0]
+        batch = xmlrpc.client.MultiCall(proxy)
+        for session in ("bob:his own", "user-2:wrong", "user-2:secret"):
+            batch.one.user.info(session, -1)
+        assert [answer[0] for answer in batch()] == [True, False, True]
+    login = {"Authorization": f"Basic {base64.b64encode(b'user-3:secret').decode()}"}
+    with Client(endpoint, "", 60).answer("GET", "/backup", None, login) as response:
+        assert response.status == 200
 
 
 def test_a_request_without_a_permit_changes_nothing(zone):

@@ -14,11 +14,14 @@ import structlog
 
 from oned.errors import OnedError
 from oned.federation.peers import PROBE_SECONDS, Peers
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.federation import log
 from oned.model.federation.log import Scan
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import Failed, LinkError, OtherEpoch, Reply, Survey, Surveyed
+from oned.model.tables.entry import Row
 from oned.resources.federation import findings, promotion, recovery
 from oned.resources.federation.copying import Rows
 from oned.resources.federation.findings import RESUME, Findings
@@ -46,6 +49,7 @@ class Surveyor:
         self._services = peers.services
         self.findings: Findings | None = None
         self.waiting = ""
+        self._compared_admin: Row | None = None
         self._services.observed.recovery = lambda: self.findings
 
     def reset(self) -> None:
@@ -146,9 +150,13 @@ class Surveyor:
         """Return ``found`` completed with the rows in which the source differs from this zone.
 
         They are fetched into the field ``rows``. The field ``alone`` identifies those that grant
-        rights and that no second slave confirms. The last survey's rows are reused if no zone's
-        answer has changed. Without a source, nothing is fetched.
+        rights and that no second slave confirms. The last survey's rows are reused unless a zone's
+        answer has changed, or oneadmin was reset here. Without a source, nothing is fetched.
         """
+        admin = User.KIND.rows.read(self._services.database.reader, (ONEADMIN,))
+        if admin != self._compared_admin:
+            self._compared_admin = admin
+            self.findings = None
         if (last := self.findings) and (last.own, last.answers) == (found.own, found.answers):
             return replace(found, rows=last.rows, alone=last.alone)
         if found.source is None:

@@ -35,10 +35,10 @@ ALLOWED = frozenset(
         *("one.zone.restartserver", "one.zone.transferleader", "one.zone.holdlevel"),
         *("one.zone.enable", "one.zone.activate", "one.zone.handover", "one.zone.promote"),
         *("one.zone.releaseleader", "one.zone.acceptclock", "one.zone.reportbackup"),
-        *("apply_archived", "set_schemes"),
+        *("apply_archived", "set_schemes", "user.resetadmin"),
     }
 )
-"""The decisions of a read-only zone: those about its own servers and role, and the replay."""
+"""The decisions of a read-only zone: about its own servers, role and login, and the replay."""
 
 
 class Standby(msgspec.Struct, frozen=True, kw_only=True):

@@ -21,7 +21,7 @@ from oned.api.server import ApiServer
 from oned.config import Environment
 from oned.model.access.callers import SERVER
 from oned.model.calls.failures import Failure
-from oned.resources.accounts.admin_reset import RESET
+from oned.resources.zone.credentials.admin_reset import RESET
 
 PATH = "/reset-admin"
 

@@ -163,7 +163,9 @@ def drain(config_path: Path, seconds: float) -> int:
 def reset_admin(config_path: Path, *, second_factor: bool) -> None:
     """Give oneadmin the password in this server's one_auth, and delete its tokens.
 
-    It needs no login. Run it on a running server, as that server's account or as root.
+    It needs no login. Run it on a running server, as that server's account or as root. In a
+    federation without a working master, the password applies only in this zone, and may be replaced
+    once there is a master again.
     """
     from oned.cli.server import resetting  # noqa: PLC0415
 

@@ -12,6 +12,5 @@ such calls to it.
 - ``directory_users``, ``provider_users``: accounts from LDAP and OpenID Connect.
 - ``suspensions``, ``credential_rules``: end their access when the provider drops them.
 - ``receipts``: idempotency keys for the console's calls.
-- ``admin_reset``: oneadmin's way back in, from a server.
 - ``serveradmin``: the credentials of OpenNebula's services.
 """

@@ -2,5 +2,5 @@
 
 ``oned.model.accounts.protection`` says what protection means. Begin with ``methods``, which has the
 API method and its conditions. ``conversion`` starts the data migrations and encrypts rows.
-``digests`` removes unsalted password hashes.
+``digests`` removes unsalted password hashes. ``admin_reset`` replaces oneadmin's lost credentials.
 """
