@@ -172,16 +172,18 @@ async def test_a_password_does_not_reach_an_enrolled_factor(alice, api):
 
 
 async def test_only_its_owner_sees_sunstones_secret(alice, one, api):
-    await one("user.update", 2, IN_SUNSTONE, 1)
+    await one("user.update", 2, f"{IN_SUNSTONE} TWO_FACTOR_AUTH_SECRET={SECRET}", 1)
     _, of_group = await api(ALICE, "user.login", "alice", "", 600, 1)
     for session in (ADMIN, f"alice:{of_group}"):
         for call in (("user.info", 2), ("userpool.info",)):
             is_done, shown = await api(session, *call)
             assert is_done
             assert SECRET not in shown
-    await one("user.update", 2, 'FIREEDGE=[TWO_FACTOR_AUTH_SECRET="****", LANG=de]', 0)
-    assert SECRET in (await api(ALICE, "user.info", -1))[1]
+    masked = 'TWO_FACTOR_AUTH_SECRET="****"'
+    await one("user.update", 2, f"FIREEDGE=[{masked}, LANG=de] {masked}", 0)
+    assert (await api(ALICE, "user.info", -1))[1].count(SECRET) == 2
     await one("user.resetfactor", 2)
+    assert SECRET not in (await api(ALICE, "user.info", -1))[1]
     assert (await one("user.info", 2)).TEMPLATE["FIREEDGE"] == {"LANG": "de"}
 
 

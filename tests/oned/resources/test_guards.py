@@ -92,7 +92,9 @@ def test_a_factor_outlasts_all_but_sunstones_own_removal(zone, vector, factor):
         ("NOTE=a", REPLACE, SUNSTONE),
         (f"{vector}=plain", APPEND, ALICE),
         (f"{vector}=[]", APPEND, ONEADMIN),
+        (f'{vector}=[SCHEME="a, b"]', APPEND, SUNSTONE),
         (f"{vector}=[SCHEME=dark]", APPEND, SUNSTONE),
+        (f"<ROOT><{vector}><SCHEME>dark</SCHEME></{vector}></ROOT>", APPEND, SUNSTONE),
         (f"{vector}=[SCHEME=dark]", APPEND, ALICE),
     ):
         update(zone, "user", text, how, caller)
@@ -107,6 +109,12 @@ def test_a_factor_outlasts_all_but_sunstones_own_removal(zone, vector, factor):
 def test_a_factor_that_is_its_vectors_only_item_can_be_removed(zone, items, caller):
     update(zone, "user", f"FIREEDGE=[{SECRET}]", APPEND)
     update(zone, "user", f"FIREEDGE=[{items}]", APPEND, caller)
+    assert not has_one(User.load(zone, ALICE.uid))
+
+
+def test_sunstones_removal_may_strip_the_quotes_of_other_items(zone):
+    update(zone, "user", rf'FIREEDGE=[{SECRET}, LABELS="\"a,b\""]', APPEND)
+    update(zone, "user", 'FIREEDGE=[LABELS="a,b"]', APPEND, SUNSTONE)
     assert not has_one(User.load(zone, ALICE.uid))
 
 

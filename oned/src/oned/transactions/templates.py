@@ -11,6 +11,7 @@ from oned.errors import TemplateError
 from oned.model.calls.registry import Method
 from oned.model.calls.template_argument import TemplateArgument
 from oned.template import Template
+from oned.template.text import is_xml
 from oned.transactions.fair_scheduling import pause
 
 LONG = 4096
@@ -47,4 +48,4 @@ async def parse_long(text: str) -> TemplateArgument:
     except TemplateError as error:
         return TemplateArgument(error)
     await pause()
-    return TemplateArgument(template)
+    return TemplateArgument(template, was_xml=is_xml(text))

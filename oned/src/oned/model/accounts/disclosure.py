@@ -10,7 +10,7 @@ user's longer-lived tokens.
 from __future__ import annotations
 
 from oned.model.access.callers import Caller
-from oned.model.accounts.second_factors import SUNSTONE_SECRETS, SUNSTONE_VECTORS
+from oned.model.accounts.second_factors import SUNSTONE_SECRET_PATHS
 from oned.model.accounts.users import KIND, NEVER, User
 from oned.model.pools import markup, xml
 from oned.model.pools.paths import BodyFields, BodyPath
@@ -25,9 +25,9 @@ _TOKEN = BodyPath(None, "TOKEN")
 _EXPIRY = BodyPath(None, "EXPIRATION_TIME")
 _SIGNING = BodyPath(KIND, f"TEMPLATE/{TOKEN_PASSWORD}")
 _RECORDS = [BodyPath(KIND, it) for it in ("LOGIN_TOKEN/SERIAL", "STAMP", "DENIED", "SECOND_FACTOR")]
-_SUNSTONE = {
-    it: BodyPath(KIND, f"TEMPLATE/{'|'.join(SUNSTONE_VECTORS)}/{it}") for it in SUNSTONE_SECRETS
-}
+_SUNSTONE = [
+    (path.rpartition("/")[2], BodyPath(KIND, f"TEMPLATE/{path}")) for path in SUNSTONE_SECRET_PATHS
+]
 MASK = "****"
 _SHOWN_LENGTH = 7
 _LONG_TOKEN_LENGTH = 32
@@ -50,7 +50,7 @@ def without_factors(body: str) -> str:
 
     They are not removed, because Sunstone's pages for administrators show whether a user has one.
     """
-    for name, path in _SUNSTONE.items():
+    for name, path in _SUNSTONE:
         if path.may_be_in(body) and path.texts(body):
             body = path.rewrite(body, f"<{name}>{xml.cdata(MASK)}</{name}>")
     return body

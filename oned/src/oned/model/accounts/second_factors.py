@@ -38,6 +38,11 @@ SUNSTONE_PATHS = tuple(
     f"{vector}/{item}" for vector in SUNSTONE_VECTORS for item in (SUNSTONE_SECRET, WEBAUTHN)
 )
 """Where a user's template holds enrolled factors."""
+SUNSTONE_SECRET_PATHS = (
+    *(f"{vector}/{item}" for vector in SUNSTONE_VECTORS for item in SUNSTONE_SECRETS),
+    *SUNSTONE_SECRETS,
+)
+"""Where it may hold their secrets. Sunstone's form for SSH keys copies them to the top level."""
 
 VERIFIED = "v"
 """Begins the serial of a token that was made while its user's password could not make one."""

@@ -7,26 +7,28 @@ from collections.abc import Sequence
 from oned.errors import TemplateError
 from oned.model.calls.failures import from_template
 from oned.template import Template
+from oned.template.text import is_xml
 
 
 class TemplateArgument:
     """A parsed template, or its parse error.
 
     The error is raised only when the template is used, so that a missing object or right is
-    reported first.
+    reported first. ``was_xml`` says whether the client sent XML rather than ``NAME = value``.
     """
 
-    __slots__ = ("_found",)
+    __slots__ = ("_found", "was_xml")
 
-    def __init__(self, found: Template | TemplateError) -> None:
+    def __init__(self, found: Template | TemplateError, *, was_xml: bool = False) -> None:
         """Wrap a parsed template, or the error that parsing it has raised."""
         self._found = found
+        self.was_xml = was_xml
 
     @classmethod
     def parse(cls, text: str) -> TemplateArgument:
         """Parse ``text``. A syntax error is stored, and raised when the template is read."""
         try:
-            return cls(Template.parse(text))
+            return cls(Template.parse(text), was_xml=is_xml(text))
         except TemplateError as error:
             return cls(error)
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
+from oned.errors import TemplateError
 from oned.model.access.acl import ObjectType
 from oned.model.access.callers import Caller
 from oned.model.accounts import preferences
@@ -26,13 +27,14 @@ from oned.template import Template, Vector, types
 
 @dataclass(frozen=True, slots=True)
 class Update:
-    """The template of the object ``oid`` before and after an update."""
+    """The template of the object ``oid`` before and after an update, and the update's syntax."""
 
     caller: Caller
     oid: int
     old: Template
     new: Template
     default_umask: int = 0
+    was_xml: bool = False
 
     def stored(self, path: str) -> str:
         """Return the old value of ``NAME`` or ``VECTOR/ITEM``, or "" if there is none."""
@@ -60,9 +62,17 @@ class Guard:
     placeholder: str | None = None
 
 
-def keep(call: Call, guards: Iterable[Guard], oid: int, old: Template, new: Template) -> None:
+def keep(
+    call: Call,
+    guards: Iterable[Guard],
+    oid: int,
+    old: Template,
+    new: Template,
+    *,
+    was_xml: bool = False,
+) -> None:
     """Copy the ``guards`` that ``new`` omits from ``old``, and add warnings to the call's reply."""
-    update = Update(call.caller, oid, old, new, call.config.default_umask)
+    update = Update(call.caller, oid, old, new, call.config.default_umask, was_xml)
     for guard in guards:
         if restore(update, guard) and not guard.is_quiet:
             name = guard.path.rpartition("/")[2]
@@ -102,18 +112,34 @@ def _is_on(update: Update, path: str) -> bool:
 
 
 def _is_factor_dropped(update: Update, path: str) -> bool:
-    """Return True if the item holds a second factor, and this is not Sunstone removing it.
-
-    Sunstone acts through a service account. To remove a factor, it sends the vector back without
-    the factor, and otherwise unchanged.
-    """
+    """Return True if the item holds a second factor, and this is not Sunstone removing it."""
     name = path.partition("/")[0]
-    before, after = (
-        {key: text for key, text in (vector or {}).items() if key not in factors.SUNSTONE_ITEMS}
-        for vector in (update.old.vector(name), update.new.vector(name))
-    )
-    is_removal = bool(update.caller.service) and before == after and _changes_only(update, name)
-    return factors.is_factor(update.stored(path)) and not is_removal
+    return factors.is_factor(update.stored(path)) and not _is_sunstones_removal(update, name)
+
+
+def _is_sunstones_removal(update: Update, name: str) -> bool:
+    """Return True if the update is Sunstone's request to remove the factor in vector ``name``.
+
+    Sunstone acts through a service account, and sends the vector's other items back as text. It
+    does not quote them, so a value such as LABELS loses its own quotes. Its settings pages send
+    XML, which may lack the factor only because the page is outdated.
+    """
+    if update.was_xml or not update.caller.service or not _changes_only(update, name):
+        return False
+    before, after = _preferences(update.old, name), _preferences(update.new, name)
+    unquoted = ", ".join(f"{key}={text}" for key, text in before.items())
+    try:
+        return after == before or after == _preferences(
+            Template.parse(f"{name}=[{unquoted}]"), name
+        )
+    except TemplateError:
+        return False
+
+
+def _preferences(template: Template, name: str) -> dict[str, str]:
+    """Return the items of Sunstone's vector ``name``, except for its second factors."""
+    items = (template.vector(name) or {}).items()
+    return {key: text for key, text in items if key not in factors.SUNSTONE_ITEMS}
 
 
 def _is_strict_umask_dropped(update: Update, path: str) -> bool:
@@ -168,9 +194,8 @@ _FENCE_DEVICE = ("FENCE_IP", "FENCE_USERNAME", "FENCE_PASSWORD", "FENCE_OPTIONS"
 USER_SECRETS = (
     Guard(TOKEN_PASSWORD, _is_other_tenant, is_quiet=True),
     *(
-        Guard(f"{vector}/{item}", lambda _update, _path: False, is_quiet=True, placeholder=MASK)
-        for vector in factors.SUNSTONE_VECTORS
-        for item in factors.SUNSTONE_SECRETS
+        Guard(path, lambda _update, _path: False, is_quiet=True, placeholder=MASK)
+        for path in factors.SUNSTONE_SECRET_PATHS
     ),
 )
 """What ``disclosure`` hides. It is restored first, so that other guards compare real values."""

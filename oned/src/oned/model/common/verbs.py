@@ -269,7 +269,7 @@ def register_update(
             new.merge(added)
         resource.schema.tidy(new, target.template)
         _keep_restricted(call, resource.kind, new, target.template)
-        guards.keep(call, kept, target.oid, target.template, new)
+        guards.keep(call, kept, target.oid, target.template, new, was_xml=given.was_xml)
         resource.before_update(call, target, new)
         path = _changed_restricted(call, resource, target.template, new)
         if path:

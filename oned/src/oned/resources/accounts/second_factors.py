@@ -257,6 +257,8 @@ def _reset(call: Call, oid: int) -> int:
 def remove_from(user: User) -> None:
     """Remove the console's and Sunstone's second factors from ``user``, which is not saved here."""
     user.factor = Factor()
+    for name in factors.SUNSTONE_SECRETS:  # Sunstone's copies outside its vectors
+        user.template.remove(name)
     for name in factors.SUNSTONE_VECTORS:
         if vector := user.template.vector(name):
             gone = factors.SUNSTONE_ITEMS
