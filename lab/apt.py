@@ -40,6 +40,7 @@ PACKAGE_OF = {
     "skopeo": "skopeo",
     "slapd": "slapd",
     "ssh-keygen": "openssh-client",
+    "zbarimg": "zbar-tools",
 }
 
 _SEARCH_PATH = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"

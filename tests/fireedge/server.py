@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
+from typing import Self
 
 import yaml
 
@@ -54,6 +55,17 @@ class FireEdge:
             "ONE_XMLRPC": endpoint,
         }
         self._process = Child(["node", str(build / "dist/index.js")], self.log, environment)
+
+    def __enter__(self) -> Self:
+        try:
+            self.start()
+        except BaseException:
+            self.stop()
+            raise
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self.stop()
 
     def start(self) -> None:
         self._process.start()
