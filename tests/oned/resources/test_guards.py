@@ -11,6 +11,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import guards
+from oned.resources.clusters import Cluster
 from oned.resources.hosts.model import Host
 from oned.resources.images.model import Image
 from oned.resources.networks.model import Network
@@ -28,6 +29,8 @@ OBJECTS = {
     "group": (Group, 1),
     "vn": (Network, 0),
     "host": (Host, 0),
+    "cluster": (Cluster, 0),
+    "vm": (Vm, 0),
     "image": (Image, 2),
 }
 
@@ -64,11 +67,18 @@ def update(zone, noun, text, how, caller=ONEADMIN):
         ("vn", "FILTER_MAC_SPOOFING", "NO", False),
         ("vn", "VLAN_ID", "7", True),
         ("host", "FENCE_AGENT", "fence_ipmilan", True),
+        ("cluster", "HA_POLICY", "RESTART", True),
+        ("cluster", "HA_BLOCKLIST", "YES", False),
+        ("vm", "HA_POLICY", "NONE", True),
+        ("vm", "HA_POLICY", "gold", False),
+        ("vm", "HA_BLOCKLIST", "NO", True),
         ("image", "READONLY", "YES", True),
         ("image", "PERSISTENT_TYPE", "IMMUTABLE", True),
     ],
 )
 def test_what_protects_is_kept_and_what_grants_is_not(zone, noun, name, value, is_kept):
+    if noun == "vm":
+        zone.vm("")
     update(zone, noun, f"{name}={value}", APPEND)
     for text, how in (("NOTE=a", REPLACE), ("NOTE=a", REPLACE), (f"{name}=[]", APPEND)):
         assert update(zone, noun, text, how).get(name) == (value if is_kept else "")
@@ -181,6 +191,23 @@ def test_oneadmins_password_does_not_remove_its_factor(zone):
         zone(ONEADMIN, "one.user.resetfactor", 0)
     zone(replace(ONEADMIN, via="console"), "one.user.resetfactor", 0)
     assert not has_one(User.load(zone, 0))
+
+
+@pytest.mark.parametrize(
+    ("items", "is_kept"),
+    [
+        ("FIRMWARE=UEFI, ARCH=x86_64", True),
+        ("FIRMWARE=uefi, MACHINE=q35", True),
+        ("FIRMWARE=UEFI, FIRMWARE_SECURE=NO", False),
+        ('FIRMWARE=UEFI, FIRMWARE_SECURE=""', False),
+        ("FIRMWARE=UEFI, MACHINE=pc", False),
+        ("FIRMWARE=BIOS", False),
+    ],
+)
+def test_secure_boot_stays_with_its_firmware(zone, items, is_kept):
+    vm = zone.vm("OS=[FIRMWARE=UEFI, FIRMWARE_SECURE=YES]")
+    zone(ALICE, "one.vm.updateconf", vm.oid, TemplateArgument.parse(f"OS=[{items}]"), REPLACE)
+    assert (Vm.load(zone, vm.oid).spec.vector("OS").get("FIRMWARE_SECURE") == "YES") == is_kept
 
 
 def test_the_operator_knows_which_attributes_to_empty():

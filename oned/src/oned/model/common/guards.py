@@ -6,7 +6,8 @@ read are kept in the same way, because a client could not send them back.
 
 Some attributes are left out on purpose. GROUP_DN, OIDC_GROUP, SAFE_DIRS and VM_USE_OPERATIONS grant
 access, so omitting them must revoke it. RESTRICTED_DIRS and KEEP_LAST have safe defaults. Terraform
-reads RANDOM_PASSWD back, and would never converge if it were kept.
+reads back RANDOM_PASSWD and a VM template's console password, and would never converge if they were
+kept. Bandwidth limits protect neither access nor data.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
+from oned.config.kinds import HA_POLICY
 from oned.errors import TemplateError
 from oned.model.access.acl import ObjectType
 from oned.model.access.callers import Caller
@@ -72,8 +74,10 @@ def keep(
     was_xml: bool = False,
 ) -> None:
     """Copy the ``guards`` that ``new`` omits from ``old``, and add warnings to the call's reply."""
-    update = Update(call.caller, oid, old, new, call.config.default_umask, was_xml)
     for guard in guards:
+        if guard.path.partition("/")[0] not in old:
+            continue
+        update = Update(call.caller, oid, old, new, call.config.default_umask, was_xml)
         if restore(update, guard) and not guard.is_quiet:
             name = guard.path.rpartition("/")[2]
             call.warn(
@@ -176,6 +180,17 @@ def _opens_console(update: Update, _path: str) -> bool:
     return has_console and "RANDOM_PASSWD" not in graphics
 
 
+def _can_boot_securely(update: Update, path: str) -> bool:
+    """Return True if Secure Boot is on, and the VM keeps its firmware and a suitable machine."""
+    system = update.new.vector("OS") or Vector()
+    machine = system.get("MACHINE", "")
+    return (
+        _is_on(update, path)
+        and system.get("FIRMWARE", "").upper() == update.stored("OS/FIRMWARE").upper() != ""
+        and ("q35" in machine or machine in ("", update.stored("OS/MACHINE")))
+    )
+
+
 def _is_tenant(update: Update, _path: str) -> bool:
     """Return True if the caller is no administrator."""
     return not update.caller.is_admin
@@ -189,6 +204,10 @@ def _is_other_tenant(update: Update, _path: str) -> bool:
 _FILTERS = (Guard("FILTER_IP_SPOOFING", _is_on), Guard("FILTER_MAC_SPOOFING", _is_on))
 _NETWORK = (Guard("EXPLICIT_ACCESS", _is_on), *_FILTERS, Guard("VLAN_ID", _opens_trunk))
 _ADMIN_OPERATIONS = Guard("VM_ADMIN_OPERATIONS")
+_HOST_FAILURE = (
+    Guard("HA_POLICY", lambda update, path: bool(HA_POLICY.read(update.stored(path), ""))),
+    Guard("HA_BLOCKLIST", lambda update, path: not _is_on(update, path)),  # Never run twice.
+)
 _FENCE_DEVICE = ("FENCE_IP", "FENCE_USERNAME", "FENCE_PASSWORD", "FENCE_OPTIONS")
 
 USER_SECRETS = (
@@ -215,6 +234,8 @@ BY_TYPE: Mapping[ObjectType, tuple[Guard, ...]] = {
     ObjectType.NET: (*_NETWORK, Guard("SECURITY_GROUPS", is_quiet=True)),
     ObjectType.VNTEMPLATE: _NETWORK,
     ObjectType.HOST: (Guard("FENCE_AGENT", companions=_FENCE_DEVICE),),
+    ObjectType.CLUSTER: _HOST_FAILURE,
+    ObjectType.VM: _HOST_FAILURE,
     ObjectType.IMAGE: (Guard("READONLY", _is_on), Guard("PERSISTENT_TYPE")),
     ObjectType.MARKETPLACE: (
         Guard("ACCESS_KEY_ID", _is_tenant, is_quiet=True),
@@ -223,7 +244,10 @@ BY_TYPE: Mapping[ObjectType, tuple[Guard, ...]] = {
 }
 """The guards of each resource's method ``update``."""
 
-OF_MACHINE = (Guard("GRAPHICS/PASSWD", _opens_console),)
+OF_MACHINE = (
+    Guard("GRAPHICS/PASSWD", _opens_console),
+    Guard("OS/FIRMWARE_SECURE", _can_boot_securely),
+)
 """The guards of ``one.vm.updateconf``."""
 
 

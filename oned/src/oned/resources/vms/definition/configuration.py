@@ -39,7 +39,8 @@ def update(run: Run, given: Template, *, appends: bool) -> None:
     """Apply the machine settings, CONTEXT and BACKUP_CONFIG in ``given`` to ``run.vm``.
 
     They replace the VM's, or are merged into them if ``appends``. An omitted CONTEXT, BACKUP_CONFIG
-    or console password stays. Raises ``Failure`` for an invalid or restricted change.
+    or guard, such as the console password, stays. Raises ``Failure`` for an invalid or restricted
+    change.
     """
     call = run.call
     vm = run.vm
