@@ -24,7 +24,7 @@ CASES = [
     (ONEADMIN, "cluster.addvnet", (0, 9), "vnet_id"),
     (ONEADMIN, "cluster.addvnet", (9, 0), "id"),
     (ONEADMIN, "user.allocate", ("alice", "x", "core", []), "username"),
-    (ONEADMIN, "user.allocate", ("bob", "a b", "core", []), "password"),
+    (ONEADMIN, "user.allocate", ("bob", "ab ", "core", []), "password"),
     (ONEADMIN, "user.allocate", ("bob", "x", "core", [9]), "group_ids"),
     (ONEADMIN, "user.quota", (2, "VM=[CPU=much]"), "VM/CPU"),
     (ONEADMIN, "user.quota", (2, "VM=["), "quota_template"),

@@ -11,7 +11,14 @@ from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.console.second_factors import CHALLENGE_SECONDS
 from oned.model.accounts import second_factors, users
 from oned.resources.accounts.second_factors import FREE
-from tests.oned.console.authenticator_app import IN_SUNSTONE, SECRET, code
+from tests.oned.console.authenticator_app import (
+    IN_SUNSTONE,
+    SECRET,
+    answer,
+    challenge,
+    code,
+    enroll,
+)
 from tests.oned.console.browser import Browser, submit
 
 ADMIN, ALICE = "oneadmin:opennebula", "alice:secret"
@@ -28,27 +35,6 @@ def api(admin):
             return (await to_thread(getattr(proxy, f"one.{method}"), session, *parameters))[:2]
 
     return call
-
-
-async def challenge(browser, user="alice", password="secret"):
-    response = await browser.log_in(user, password)
-    assert (response.status, browser.ticket) == (401, "")
-    return await response.json()
-
-
-async def answer(browser, asked, typed):
-    """Send a code, and return the error."""
-    body = {"challenge": asked["challenge"], "code": typed}
-    response = await browser.send("POST", "session/code", body)
-    browser.ticket = response.cookies["onezone_session"].value if response.ok else ""
-    assert await browser.is_in() == response.ok
-    return (await response.json()).get("error", "")
-
-
-async def enroll(browser):
-    asked = await (await browser.send("POST", "session/enroll", {})).json()
-    assert await answer(browser, asked, code(asked["secret"])) == ""
-    return asked
 
 
 @pytest.mark.parametrize(

@@ -22,9 +22,8 @@ from lab.processes import free_ports
 from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.config import load_config
 from oned.model.pools.encryption import AttributeCipher
-from tests.oned.console.authenticator_app import code
+from tests.oned.console.authenticator_app import answer, challenge, code, enroll
 from tests.oned.console.browser import Browser
-from tests.oned.console.test_second_factors import answer, challenge, enroll
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone, written_to
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
