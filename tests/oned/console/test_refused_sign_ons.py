@@ -17,7 +17,6 @@ from structlog.testing import capture_logs
 from oned.api.logins.oidc import claims
 from oned.config import parse_config
 from oned.config.oidc import OidcSettings
-from oned.errors import ConfigError
 from oned.model.audit import rates
 from tests.oned.api.conftest import ONEADMIN
 from tests.oned.console.signing_on import carol, config, log_in, provider, settings, user
@@ -161,12 +160,10 @@ def test_half_a_character_in_a_name_can_be_sent_to_the_leader():
     assert claims.user_name({"preferred_username": "a\ud83d"}, OidcSettings()).encode() == b"a?"
 
 
-def test_a_mistake_in_the_required_claim_is_not_ignored():
-    for text in ("hd", "hd=", "=a", "hd=|", " "):
-        with pytest.raises(ConfigError, match="must be NAME=VALUE"):
-            parse_config(f'OIDC = [ REQUIRED_CLAIM = "{text}" ]')
-    for text in ('OIDC = [ REQUIRED_CLAIMS = "a=b" ]', 'REQUIRED_CLAIM = "a=b"'):
-        assert parse_config(text).hazards
+def test_a_mistake_in_the_required_claim_refuses_without_suspending():
+    parsed = parse_config('OIDC = [ REQUIRED_CLAIMS = "a=b" ]').oidc
+    with pytest.raises(claims.Rejected, match="oned check"):
+        claims.has_required({"a": "b"}, parsed)
 
 
 @pytest.mark.parametrize("claimed", [{"hasgroups": True}, {"groups": {"a": 1}}, {"groups": [7]}])

@@ -8,6 +8,7 @@ a *hazard* is a slip that disables a guard, truncates a value or could delete da
 declarations  ties dataclass fields to attributes; ``kinds`` parses their values
 findings      collects the warnings; ``names`` recognizes misspelt attributes
 guards        reads the lists of protected attributes and operations; see also ``restricted``
+login_guards  fails closed if a setting that protects logins has a mistake
 retention     keeps the most data if a setting that decides what is kept has a mistake
 environment   reads the process's variables; ``environment_file`` reads oned.env
 ldap          reads ldap_auth.conf

@@ -11,6 +11,9 @@ from urllib.parse import urlsplit
 from oned.config import kinds
 from oned.config.declarations import lenient, per_server
 
+UNCLEAR_CLAIM = "?"
+"""Replaces a REQUIRED_CLAIM that oned.conf gets wrong. Every sign-on is then refused."""
+
 
 def is_protected(url: str) -> bool:
     """Return True if a URL uses HTTPS or a loopback host, and has no credentials or fragment."""
@@ -31,6 +34,14 @@ class _Issuer(kinds.Text):
         """
         if text and ("?" in text or not is_protected(text)):
             raise ValueError("an https:// URL without a query; http:// only for loopback")
+        return text
+
+
+class _Requirement(kinds.Text):
+    def parse(self, text: str) -> str:
+        """Validate and return a required claim, which may be empty."""
+        if text and not all(OidcSettings(required_claim=text).requirement):
+            raise ValueError("NAME=VALUE, such as hd=example.org")
         return text
 
 
@@ -59,7 +70,7 @@ class OidcSettings:
     groups_claim: str = lenient("GROUPS_CLAIM", kinds.Text(), "groups")
     default_group: str = lenient("DEFAULT_GROUP", kinds.Text(), "")
     label: str = lenient("LABEL", kinds.Text(required=True), "single sign-on")
-    required_claim: str = lenient("REQUIRED_CLAIM", kinds.Text(), "")
+    required_claim: str = lenient("REQUIRED_CLAIM", _Requirement(), "")
 
     @property
     def requirement(self) -> tuple[str, frozenset[str]]:

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from oned import textfiles
-from oned.config import guards, kinds, names, retention
+from oned.config import guards, kinds, login_guards, names, retention
 from oned.config.declarations import METADATA, RETAINS, Group, Section, Single
 from oned.config.findings import Findings
 from oned.config.settings import (
@@ -30,6 +30,7 @@ from oned.config.settings import (
 from oned.constants import CONFIG_PATH
 from oned.errors import ConfigError, TemplateError
 from oned.template import Template, Vector
+from oned.template.text import repeated_item
 from oned.template.types import Type, bare
 
 DEFAULT_PATH = Path(CONFIG_PATH)
@@ -102,9 +103,16 @@ def parse_config(
     except TemplateError as error:
         raise ConfigError(f"{path}: {error}") from error
     findings = Findings(path)
+    repeated_guards = {
+        repeated_item(name, key)
+        for name, value, _ in attributes
+        if isinstance(value, Vector)
+        for key in value
+        if guards.is_guard(f"{name}/{key}")
+    }
     try:
         for note in Template.parse(text).notes:
-            findings.slip(0, note)
+            findings.slip(0, note, is_hazard=note in repeated_guards)
     except TemplateError as error:  # The literal reading has cut something.
         findings.slip(0, str(error).removeprefix("Parse error: "), is_hazard=True)
     reader = _Reader(text, attributes, findings)
@@ -114,6 +122,7 @@ def parse_config(
     encrypted = guards.read_lists(attributes, ENCRYPTED_SUFFIX, DEFAULT_ENCRYPTED, findings)
     reader.report_unknown_names()
     retention.keep_most(values, attributes, reader.known, findings)
+    login_guards.fail_closed(values, attributes, findings)
     slips = findings.messages(findings.slips)
     config = Config(
         **values,
@@ -233,7 +242,9 @@ class _Reader:
             raise self.findings.error(line, label, text, allowed) from None
         safest = item.metadata.get(RETAINS)
         outcome = "the default applies" if safest is None else retention.outcome(item, safest)
-        warning = f'{label} = "{text}": must be {allowed}; {outcome}'
+        warning = f'{label} = "{text}": must be {allowed}'
+        if label not in login_guards.LABELS:  # That module reports what applies.
+            warning += f"; {outcome}"
         self.findings.slip(line, warning, is_hazard=safest is not None or guards.is_guard(label))
 
     def _as_meant(self, item: Field[Any], label: str, text: str, line: int) -> str:
@@ -278,9 +289,13 @@ class _Reader:
         occurrences = self.attributes.attributes(name)
         if len(occurrences) > 1:
             lines = ", ".join(str(attribute.line) for attribute in occurrences)
-            differ = any(attribute.value != occurrences[0].value for attribute in occurrences)
-            report = self.findings.slip if differ else self.findings.note
-            report(occurrences[1].line, f"{name} is given on lines {lines}; the first counts")
+            text = f"{name} is given on lines {lines}"
+            if name not in login_guards.LABELS:
+                text += "; the first counts"
+            if any(attribute.value != occurrences[0].value for attribute in occurrences):
+                self.findings.slip(occurrences[1].line, text, is_hazard=guards.is_guard(name))
+            else:
+                self.findings.note(occurrences[1].line, text)
 
     def _report_unknown(self, line: int, label: str, meant: str | None) -> None:
         """Record a warning that this server does not use the setting ``label``.
@@ -315,7 +330,7 @@ class _Reader:
 
 
 def _check(config: Config, reader: _Reader) -> None:
-    """Raise ``ConfigError`` if settings conflict, or if OIDC/REQUIRED_CLAIM is incomplete."""
+    """Raise ``ConfigError`` if settings conflict."""
     raft = config.raft
     if raft.broadcast_timeout_ms >= raft.election_timeout_ms:
         raise reader.findings.error(
@@ -331,13 +346,6 @@ def _check(config: Config, reader: _Reader) -> None:
             "FEDERATION/ZONE_ID",
             str(federation.zone_id),
             "0 when FEDERATION/MODE is STANDALONE",
-        )
-    if config.oidc.required_claim and not all(config.oidc.requirement):
-        raise reader.findings.error(
-            reader.line("OIDC", "REQUIRED_CLAIM"),
-            "OIDC/REQUIRED_CLAIM",
-            config.oidc.required_claim,
-            "NAME=VALUE, such as hd=example.org",
         )
     _check_ports(config, reader)
 

@@ -8,7 +8,7 @@ from typing import Any
 from joserfc import jwk, jws, jwt
 from joserfc.errors import ClaimError, JoseError
 
-from oned.config.oidc import OidcSettings
+from oned.config.oidc import UNCLEAR_CLAIM, OidcSettings
 
 Claims = dict[str, Any]
 
@@ -134,8 +134,10 @@ def groups(claims: Claims, settings: OidcSettings) -> frozenset[str]:
 def has_required(claims: Claims, settings: OidcSettings) -> bool:
     """Return True if no claim is required, or the required one has an accepted value.
 
-    Raises ``Rejected`` if the provider says that it omitted the claim.
+    Raises ``Rejected`` if the provider says that it omitted the claim, or the setting is unclear.
     """
+    if settings.required_claim == UNCLEAR_CLAIM:
+        raise Rejected("OIDC/REQUIRED_CLAIM has a mistake, which 'oned check' names")
     name, accepted = settings.requirement
     return not settings.required_claim or not accepted.isdisjoint(texts_of(claims, name))
 
