@@ -94,6 +94,7 @@ def test_the_life_of_the_key(zone):
     assert at_rest.is_sealed(marker)
     assert zone.accepts(token) == zone.accepts(marker) == {False}
     assert "one_key" in zone.attempt("vm.allocate", VM, False)[1]
+    assert "one_key" in zone.attempt("user.login", "alice", token, 0, -1)[1]
     zone.call("user.update", 2, "A=1", 1)
     shown = etree.tostring(etree.fromstring(zone.call("user.info", 2)).find("TEMPLATE")).decode()
     zone.call("vm.action", "poweroff", 1)
@@ -106,6 +107,7 @@ def test_the_life_of_the_key(zone):
 
     zone.restart_with("4" * 32)
     zone.call("zone.adoptkey", 0, "", True)
+    assert "declared lost" in zone.attempt("zone.adoptkey", 0, "2" * 32, False)[1]
     assert zone.accepts(token) == zone.accepts(marker) == {False}
     assert zone.accepts("her-password") == {True}
     assert zone.accepts(zone.new_token()) == {True}

@@ -274,10 +274,12 @@ def test_after_a_lost_key_a_console_is_locked_until_it_gets_a_new_password(zone)
     zone.lose_key()
     locked = zone.decide(graphics.unknown_password)
     assert boot_password() == locked
-    for update, password in (("KEYMAP=de", locked), ("PASSWD=new", "new")):
+    for update, length in (("KEYMAP=de", 8), ("PASSWD=new", 3)):
         zone.admin("vm.updateconf", 0, text(f"GRAPHICS=[TYPE=vnc, {update}]"), 1)
         zone.admin("vm.action", "resume", 0)
-        assert boot_password() == password
+        password = Vm.load(zone, 0).spec.vector("GRAPHICS")["PASSWD"]
+        assert boot_password() == password != at_rest.PREFIX[:8]
+        assert len(password) == length
 
 
 def test_fsck_repairs_without_the_key(zone):
@@ -288,3 +290,11 @@ def test_fsck_repairs_without_the_key(zone):
     outcome = zone.admin("zone.repair", "", msgspec.json.encode(repairs).decode())
     assert set(json.loads(outcome)["applied"]) == {True}
     assert Vm.load(zone, 0).spec.vector("GRAPHICS")["PASSWD"] == SECRET
+
+
+@pytest.mark.parametrize("end", ["", "\\", "\\\n"])
+def test_an_unclosed_json_string_is_read_once(end):
+    rest = ',"a":"' + '\\"' * 300_000 + end  # A quadratic search would take hours.
+    row = ('{"stdout":"secret"' + rest,)
+    hidden = stored_secrets.hidden("hook_log", ("body",), row, str.upper)
+    assert hidden == ('{"stdout":"SECRET"' + rest,)

@@ -162,3 +162,12 @@ def test_warnings_are_limited(inventory):
     slips = " ".join(f"SUBMIT{'_' * count}ON_HOLD=YES" for count in range(2, 72))
     lines = warnings(inventory, instantiate(inventory, stored(inventory, slips)))
     assert len(lines) == 16
+
+
+@pytest.mark.parametrize("console", ["VNC", "SPICE"])
+def test_a_password_whose_key_is_lost_becomes_a_random_one(inventory, console):
+    text = f'GRAPHICS=[TYPE={console}, PASSWD="oned-sealed:{"A" * 40}."]'
+    vm = instantiate(inventory, stored(inventory, text))
+    assert len(vm.spec.vector("GRAPHICS")["PASSWD"]) >= 8
+    assert "oned-sea" not in vm.body()
+    assert "one_key" in str(warnings(inventory, vm))

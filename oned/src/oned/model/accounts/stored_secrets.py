@@ -66,7 +66,8 @@ _ASSIGNMENT = re.compile(
     re.IGNORECASE,
 )
 """PASSWD in a template's text or in JSON, either of which may be inside a JSON string."""
-_JSON_STRING = re.compile(r'(?:"(\w++)": ?)?("[^"\\]*+(?>(?:\\.[^"\\]*+)*)")')
+_JSON_STRING = re.compile(r'(?:"(\w++)": ?)?("[^"\\]*+(?>(?:\\.[^"\\]*+)*)(")?)')
+"""A string and its key. An unclosed one matches too, or each quote in it would start a search."""
 _SHA256 = re.compile(r'"(?P<secret>[0-9a-f]{64})",[0-9-]')
 """The hash of a login token, before its expiry, in the row of a zone that has left a federation."""
 
@@ -169,7 +170,9 @@ def _json(text: str, hide: Hide, *, opaque: Collection[str] = (), rule: _Rule = 
     """Hide a JSON object's strings under the keys ``opaque``, and apply ``rule`` to the others."""
 
     def replaced(match: re.Match[str]) -> str:
-        key, literal = match.groups()
+        key, literal, closing_quote = match.groups()
+        if not closing_quote:
+            return match[0]
         value = json.loads(literal) if "\\" in literal else literal[1:-1]
         new = (_whole if key in opaque else rule)(value, hide)
         return match[0] if new == value else match[0].removesuffix(literal) + json_string(new)

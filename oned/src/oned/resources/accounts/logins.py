@@ -11,9 +11,10 @@ from oned.model.accounts import denials, disclosure, second_factors, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
-from oned.model.calls.failures import not_found, wrong_parameter
+from oned.model.calls.failures import action_error, not_found, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
+from oned.model.tables import at_rest
 from oned.resources.accounts import revocations
 from oned.resources.accounts.users import BODY_MAX
 from oned.template.compat import ceiling
@@ -69,10 +70,16 @@ def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepare
 def _subject(user: User, token: str) -> str:
     """Return the string that names ``token`` in a revocation, or all tokens if ``token`` is empty.
 
-    Refuses a token that the user does not have. It may be abbreviated, as ``info`` shows it.
+    Refuses a token that the user does not have, or that cannot be decrypted. It may be
+    abbreviated, as ``info`` shows it.
     """
     token = disclosure.full_token(user, token)
     if token and all(it.token != token for it in user.tokens):
+        if any(at_rest.is_sealed(known.token) for known in user.tokens):
+            raise action_error(
+                "Nothing was changed: the leader lacks the one_key that encrypted this user's"
+                " tokens. Put that file back, or delete all of the user's tokens"
+            )
         raise wrong_parameter("Could not find token", attribute="TOKEN")
     return denials.of_token(token) if token else denials.ALL_TOKENS
 
@@ -105,7 +112,10 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
         if egid not in user.groups or egid not in caller.groups:
             raise wrong_parameter("EGID is not in user group list", attribute="EGID")
     if egid == users.NO_EGID and user.groups != caller.groups:
-        raise wrong_parameter("Cannot create a full token with a specific group token")
+        raise wrong_parameter(
+            "Cannot create a full token with a specific group token: this session's groups differ"
+            " from the user's. Name one group, or log in with the user's password"
+        )
     if token and (fault := _token_fault(call, user, token)):
         raise wrong_parameter(fault, attribute="TOKEN")
     token = token or call.fresh

@@ -63,7 +63,7 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
         if not (is_repeated or sealing.is_zones_key(call.reader, None)):
             raise action_error(
                 "Nothing was changed: the leader's file one_key is still the zone's key. Put the"
-                " new one on every server first"
+                " new one on every server first. A key that was declared lost cannot be added"
             )
         call.warn("The leader's file one_key is the zone's key already.")
         return oid

@@ -379,12 +379,14 @@ def warnings(given: Template) -> list[str]:
 
 
 def password_warnings(given: Template) -> list[str]:
-    """Return warnings about a console password that is too long, or whose name is misspelt."""
+    """Return warnings about a console password that is too long or lost, or has a wrong name."""
     messages = []
     graphics = attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})
     kind = graphics.get("TYPE", "")
     password = graphics.get("PASSWD", "")
-    if kind in PASSWORD_BYTES and cut_password(kind, password) != password:
+    if kind in PASSWORD_BYTES and at_rest.is_sealed(password):
+        messages.append("GRAPHICS/PASSWD cannot be decrypted with one_key, so it is now random")
+    elif kind in PASSWORD_BYTES and cut_password(kind, password) != password:
         most = PASSWORD_BYTES[kind]
         messages.append(f"GRAPHICS/PASSWD is too long: {kind} checks only its first {most} bytes")
     return messages + [f"GRAPHICS: {key} sets no password" for key in password_slips(graphics)]
@@ -428,13 +430,15 @@ def check_password(given: Template, stored: Template) -> None:
 def complete_graphics(values: dict[str, str], random_password: str) -> None:
     """Truncate PASSWD in the GRAPHICS ``values`` to the length that the console checks.
 
-    A missing PASSWD is first set to ``random_password``, if RANDOM_PASSWD asks for that. If TYPE
-    names no console, clear ``values`` instead.
+    It is first set to ``random_password`` if it cannot be decrypted, or if it is missing and
+    RANDOM_PASSWD is on. If TYPE names no console, clear ``values`` instead.
     """
     if values.get("TYPE", "NONE") == "NONE":
         values.clear()
         return
-    if checks.is_yes(values, "RANDOM_PASSWD"):
+    if at_rest.is_sealed(values.get("PASSWD", "")):
+        values["PASSWD"] = random_password
+    elif checks.is_yes(values, "RANDOM_PASSWD"):
         values.setdefault("PASSWD", random_password)
     if "PASSWD" in values:
         values["PASSWD"] = cut_password(values["TYPE"], values["PASSWD"])
