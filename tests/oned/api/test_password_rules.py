@@ -39,3 +39,14 @@ async def test_the_minimum_applies_to_chosen_tokens_but_not_to_other_drivers(tra
     assert "12" in await trail.call("user.login", "ann", "1", -1, who=ANN, succeeds=False)
     await trail.call("user.allocate", "eve", "", "ldap", [])
     await trail.call("user.allocate", "joe", "issuer #subject", "oidc", [], succeeds=False)
+
+
+@pytest.mark.parametrize("login", [(), ("--user", "ann", "--password", ANN.partition(":")[2])])
+async def test_the_cli_checks_a_password_before_it_hashes_it(trail, typed, login):
+    assert "min length is 12" in (await typed("oneuser", "passwd", 2, "--sha256", "x", *login))[2]
+    assert (await typed("oneuser", "passwd", 2, "--sha256", "x" * 12, *login))[0] == 0
+
+
+async def test_the_refusal_of_another_users_full_token_names_its_cause(trail):
+    refusal = await trail.call("user.login", "ann", "", 100, -1, succeeds=False)
+    assert "with a specific group token: this session's groups differ" in refusal

@@ -68,7 +68,7 @@ def create(
         oneuser create my_user -r /tmp/my_password
         oneuser create my_user my_password --group users,102
     """
-    secret = _password(password, read_file=read_file, sha256=sha256)
+    secret = _password(session, password, read_file=read_file, sha256=sha256)
     parameters: list[Any] = [username, secret, driver or CORE]
     if group:
         parameters.append(session.identify_all(GROUP, group))
@@ -92,7 +92,7 @@ def passwd(
     """Change a user's password; without one it is asked for."""
     del driver  # accepted as in OpenNebula, and ignored
     number = session.identify(USER, userid)
-    secret = _password(password, read_file=read_file, sha256=sha256)
+    secret = _password(session, password, read_file=read_file, sha256=sha256)
     session.act(
         USER, number, "Password changed", lambda user: session.call("one.user.passwd", user, secret)
     )
@@ -119,7 +119,9 @@ def chauth(
     if not name:
         raise CommandError("An Auth driver should be specified")
     has_password = password is not None
-    secret = _password(password, read_file=read_file, sha256=sha256) if has_password else ""
+    secret = (
+        _password(session, password, read_file=read_file, sha256=sha256) if has_password else ""
+    )
     session.act(
         USER,
         session.identify(USER, userid),
@@ -232,7 +234,7 @@ def _has_password(user: _Element, wanted: str) -> bool:
     return stored == wanted
 
 
-def _password(given: str | None, *, read_file: bool, sha256: bool) -> str:
+def _password(session: Session, given: str | None, *, read_file: bool, sha256: bool) -> str:
     """Return the password ``given``, or with ``read_file`` the one in the file of that name.
 
     If ``given`` is None, prompt for it or read a pipe. With ``sha256``, return its hash instead.
@@ -259,8 +261,16 @@ def _password(given: str | None, *, read_file: bool, sha256: bool) -> str:
     if sha256:
         import hashlib  # noqa: PLC0415 (loads OpenSSL)
 
+        _check_length(session, secret)
         return hashlib.sha256(secret.encode()).hexdigest()
     return str(secret)
+
+
+def _check_length(session: Session, password: str) -> None:
+    """Refuse a password below the zone's minimum length, which a server cannot tell from a hash."""
+    minimum = session.document("one.system.config").findtext("MIN_PASSWORD_LENGTH") or ""
+    if minimum.isdecimal() and len(password) < int(minimum):
+        raise CommandError(f"Invalid password, min length is {minimum} chars")
 
 
 def _lines(text: str) -> list[str]:
