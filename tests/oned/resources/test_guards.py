@@ -11,10 +11,12 @@ from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import guards
+from oned.resources.accounts import groups
 from oned.resources.clusters import Cluster
 from oned.resources.hosts.model import Host
 from oned.resources.images.model import Image
 from oned.resources.networks.model import Network
+from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 from oned.template import Template
 from onezone_operator.fixtures import attributes as fixture_attributes
@@ -31,6 +33,7 @@ OBJECTS = {
     "host": (Host, 0),
     "cluster": (Cluster, 0),
     "vm": (Vm, 0),
+    "template": (VmTemplate, 0),
     "image": (Image, 2),
 }
 
@@ -53,6 +56,7 @@ def update(zone, noun, text, how, caller=ONEADMIN):
     ("noun", "name", "value", "is_kept"),
     [
         ("user", "UMASK", "377", True),
+        ("user", "UMASK", "277", True),
         ("user", "UMASK", "002", False),
         ("user", "VM_ADMIN_OPERATIONS", "terminate", True),
         ("user", "VM_USE_OPERATIONS", "terminate", False),
@@ -214,3 +218,42 @@ def test_the_operator_knows_which_attributes_to_empty():
     declared = [guard for of_type in guards.BY_TYPE.values() for guard in of_type]
     names = {guard.path for guard in declared if "/" not in guard.path and not guard.is_quiet}
     assert names == fixture_attributes.GUARDS
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "warnings"),
+    [
+        ('GROUP_DN="cn=a" OIDC_GROUP=a OIDC_GROUP=b', "", 2),
+        ('OTHER_DIRECTORY="cn=a, dc=org"', "", 1),
+        ('OIDC_GROUP=a GROUP_DN="" NOTE="a=b"', 'OIDC_GROUP=""', 0),
+    ],
+)
+def test_an_omitted_mapping_ends_with_a_warning(zone, old, new, warnings):
+    call = new_call(zone, ONEADMIN)
+    group = replace(Group.load(zone, 1), template=Template.parse(new))
+    groups.RESOURCE.after_update(call, group, Template.parse(old))
+    assert str(call.warnings).count("suspended") == warnings
+
+
+@pytest.mark.parametrize("how", [REPLACE, APPEND])
+@pytest.mark.parametrize("name", ["PASSWD", "RANDOM_PASSWD"])
+def test_a_template_keeps_its_console_password_until_it_is_emptied(zone, name, how):
+    def console_after(text):
+        return dict(update(zone, "template", text, how).vector("GRAPHICS"))
+
+    zone(ALICE, "one.template.allocate", TemplateArgument.parse("NAME=t"))
+    locked = console_after(f"GRAPHICS=[TYPE=VNC, {name}=YES]")
+    assert console_after("GRAPHICS=[TYPE=VNC]") == locked
+    wanted = {"GRAPHICS": [{"TYPE": "VNC"}]}
+    console_after(fixture_attributes.render_console_opening({"GRAPHICS": [locked]}, wanted))
+    assert console_after("GRAPHICS=[TYPE=VNC]") == {"TYPE": "VNC"}
+
+
+@pytest.mark.parametrize(("item", "warns"), [("PORT=5901", True), ("PASSWD=secret", False)])
+def test_a_fixed_port_or_password_ends_a_random_password(zone, item, warns):
+    call = new_call(zone, ONEADMIN)
+    old = Template.parse("GRAPHICS=[TYPE=VNC, RANDOM_PASSWD=YES]")
+    new = Template.parse(f"GRAPHICS=[TYPE=VNC, {item}]")
+    guards.keep(call, guards.BY_TYPE[VmTemplate.KIND.type], 0, old, new)
+    assert "RANDOM_PASSWD" not in new.vector("GRAPHICS")
+    assert bool(call.warnings) == warns

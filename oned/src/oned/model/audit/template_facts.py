@@ -28,6 +28,8 @@ RIGHTS = frozenset(
 )
 """The attributes that grant or limit rights."""
 
+FULL_DN = re.compile(r"[\w.-]++ ?=.+,(?: |%20)?(?:dc|ou?|cn?|l|st) ?=[^,]++", re.IGNORECASE)
+"""A DN with several components and a usual root. Other texts hardly have this form by chance."""
 _DN = re.compile(r"\s*+[\w.-]{1,32}+\s*+=[^=]")
 _USUAL_DN = re.compile(r"\s*+(cn|ou|uid)\s*+=", re.IGNORECASE)
 _SECRET_NAME = re.compile(

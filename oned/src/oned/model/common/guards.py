@@ -5,15 +5,14 @@ ends only when an update names it, for example with an empty value. Secrets that
 read are kept in the same way, because a client could not send them back.
 
 Some attributes are left out on purpose. GROUP_DN, OIDC_GROUP, SAFE_DIRS and VM_USE_OPERATIONS grant
-access, so omitting them must revoke it. RESTRICTED_DIRS and KEEP_LAST have safe defaults. Terraform
-reads back RANDOM_PASSWD and a VM template's console password, and would never converge if they were
-kept. Bandwidth limits protect neither access nor data.
+access, so omitting them must revoke it. RESTRICTED_DIRS and KEEP_LAST have safe defaults. Bandwidth
+limits protect neither access nor data.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from oned.config.kinds import HA_POLICY
 from oned.errors import TemplateError
@@ -55,6 +54,7 @@ class Guard:
         companions: attributes that it needs in order to work. They are kept with it.
         is_quiet: it is kept without a warning, because clients routinely omit it.
         placeholder: a value that stands for the stored one, because that is hidden.
+        only_warns: returns True for an update that may remove it by omission, with a warning.
     """
 
     path: str
@@ -62,6 +62,7 @@ class Guard:
     companions: tuple[str, ...] = ()
     is_quiet: bool = False
     placeholder: str | None = None
+    only_warns: Callable[[Update], bool] = lambda _update: False
 
 
 def keep(
@@ -78,7 +79,10 @@ def keep(
         if guard.path.partition("/")[0] not in old:
             continue
         update = Update(call.caller, oid, old, new, call.config.default_umask, was_xml)
-        if restore(update, guard) and not guard.is_quiet:
+        if guard.only_warns(update):
+            if restore(replace(update, new=new.copy()), guard):
+                call.warn(f"{guard.path} was omitted, and is removed")
+        elif restore(update, guard) and not guard.is_quiet:
             name = guard.path.rpartition("/")[2]
             call.warn(
                 f'{guard.path} is kept, although it was omitted. To remove it, set {name} = ""'
@@ -147,14 +151,14 @@ def _preferences(template: Template, name: str) -> dict[str, str]:
 
 
 def _is_strict_umask_dropped(update: Update, path: str) -> bool:
-    """Return True if the umask is stricter than the default, and this is not ``oneuser umask``.
+    """Return True if the umask denies a right that the default grants, and this is no reset.
 
-    OpenNebula's command resets the umask by sending the rest of the template back unchanged.
+    OpenNebula's ``oneuser umask`` resets it by sending the rest of the template back unchanged.
     """
     default = update.default_umask
     umask = preferences.umask(update.old, default)
     is_reset = TOKEN_PASSWORD in update.new and _changes_only(update, path)
-    return umask != default and umask & default == default and not is_reset
+    return bool(umask & ~default) and not is_reset
 
 
 def _changes_only(update: Update, name: str) -> bool:
@@ -174,10 +178,25 @@ def _opens_trunk(update: Update, _path: str) -> bool:
 
 
 def _opens_console(update: Update, _path: str) -> bool:
-    """Return True if the VM keeps a console, and the update does not name RANDOM_PASSWD."""
+    """Return True if a console remains, and the update does not name RANDOM_PASSWD."""
     graphics = update.new.vector("GRAPHICS") or Vector()
     has_console = graphics.get("TYPE", "").upper() not in ("", "NONE")
     return has_console and "RANDOM_PASSWD" not in graphics
+
+
+def _is_random_password_dropped(update: Update, path: str) -> bool:
+    """Return True if RANDOM_PASSWD was on, and a console remains that has no PASSWD instead."""
+    graphics = update.new.vector("GRAPHICS") or Vector()
+    return _is_on(update, path) and _opens_console(update, path) and not graphics.get("PASSWD")
+
+
+def _has_fixed_port(update: Update) -> bool:
+    """Return True if the console has a PORT.
+
+    Terraform then reads RANDOM_PASSWD back. It turns that off by omitting it, so it would never
+    converge if the item were kept.
+    """
+    return any(restrictions.values(update.new, "GRAPHICS/PORT"))
 
 
 def _can_boot_securely(update: Update, path: str) -> bool:
@@ -208,6 +227,7 @@ _HOST_FAILURE = (
     Guard("HA_POLICY", lambda update, path: bool(HA_POLICY.read(update.stored(path), ""))),
     Guard("HA_BLOCKLIST", lambda update, path: not _is_on(update, path)),  # Never run twice.
 )
+_CONSOLE_PASSWORD = Guard("GRAPHICS/PASSWD", _opens_console)
 _FENCE_DEVICE = ("FENCE_IP", "FENCE_USERNAME", "FENCE_PASSWORD", "FENCE_OPTIONS")
 
 USER_SECRETS = (
@@ -236,6 +256,10 @@ BY_TYPE: Mapping[ObjectType, tuple[Guard, ...]] = {
     ObjectType.HOST: (Guard("FENCE_AGENT", companions=_FENCE_DEVICE),),
     ObjectType.CLUSTER: _HOST_FAILURE,
     ObjectType.VM: _HOST_FAILURE,
+    ObjectType.TEMPLATE: (
+        _CONSOLE_PASSWORD,
+        Guard("GRAPHICS/RANDOM_PASSWD", _is_random_password_dropped, only_warns=_has_fixed_port),
+    ),
     ObjectType.IMAGE: (Guard("READONLY", _is_on), Guard("PERSISTENT_TYPE")),
     ObjectType.MARKETPLACE: (
         Guard("ACCESS_KEY_ID", _is_tenant, is_quiet=True),
@@ -245,7 +269,7 @@ BY_TYPE: Mapping[ObjectType, tuple[Guard, ...]] = {
 """The guards of each resource's method ``update``."""
 
 OF_MACHINE = (
-    Guard("GRAPHICS/PASSWD", _opens_console),
+    _CONSOLE_PASSWORD,
     Guard("OS/FIRMWARE_SECURE", _can_boot_securely),
 )
 """The guards of ``one.vm.updateconf``."""

@@ -13,6 +13,7 @@ from oned.model.access.permissions import Right
 from oned.model.accounts import preferences, vlans
 from oned.model.accounts import quotas as quota_state
 from oned.model.accounts.groups import Group
+from oned.model.audit.template_facts import FULL_DN, RIGHTS, mappings
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -55,6 +56,20 @@ class _LimitsAndVlans(Limits):
         draft.delete(vlans.RULES, oid)
 
 
+def _warn_of_omitted_mappings(call: Call, group: Group, old: Template) -> None:
+    """Warn of each mapping of an LDAP or provider's group that an update ends by omitting it."""
+    mapped_by = {
+        name
+        for name, value in mappings(old)
+        if value and (name in RIGHTS or FULL_DN.fullmatch(value))
+    }
+    for name in sorted(mapped_by - set(group.template.names())):
+        call.warn(
+            f"{name} was omitted, and is removed. The members that it maps will lose this group,"
+            " and will be suspended if no other group admits them"
+        )
+
+
 def _delete_blocker(call: Call, group: Group) -> str | None:
     """Return why a group cannot be deleted (it is built in or has users), or None."""
     return system_stays(call, group) or (
@@ -72,6 +87,7 @@ RESOURCE: Resource[Group] = Resource(
     self_id=lambda call: call.caller.gid,
     delete_blocker=_delete_blocker,
     before_update=second_factors.check_requirement,
+    after_update=_warn_of_omitted_mappings,
     side_table=_LimitsAndVlans(quota_state.GROUPS),
 )
 
