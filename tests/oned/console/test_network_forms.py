@@ -59,8 +59,21 @@ async def test_fields_that_contradict_each_other_are_refused(admin, database):
 
 async def test_a_gateway_within_the_range_gets_a_note(admin):
     answers = {"IP": "192.0.2.1", "SIZE": "254", "NETWORK_MASK": MASK, "GATEWAY": "192.0.2.1"}
-    (note,) = (await describe(admin, "vn-create", **LAN, **answers))["notes"]
+    (note,) = (await describe(admin, "vn-create", **LAN, BRIDGE="br0", **answers))["notes"]
     assert note.startswith("The gateway 192.0.2.1 is among these addresses.")
+
+
+async def test_an_uplink_or_its_absence_gets_a_warning(admin):
+    for answers, warnings in [
+        ({"PHYDEV": "eth0"}, ["on eth0 would be cut off"]),
+        ({"PHYDEV": "eth0", "VN_MAD": "ovswitch"}, ["on eth0 would be cut off"]),
+        ({"PHYDEV": "eth0", "VN_MAD": "802.1Q"}, ["the hosts' own VLAN"]),
+        ({"PHYDEV": "eth0", "VN_MAD": "vxlan"}, []),
+        ({}, ["only VMs on their host"]),
+        ({"BRIDGE": "br0"}, []),
+    ]:
+        notes = (await describe(admin, "vn-create", **LAN | answers))["notes"]
+        assert all(text in note for text, note in zip(warnings, notes, strict=True))
 
 
 async def test_an_edit_is_checked_against_the_ranges(admin, one):

@@ -226,7 +226,9 @@ class NewNetwork(_WithRange):
         driver = drivers.DRIVERS.get(self.typed.get("VN_MAD", ""), drivers.Driver())
         yield Field("BRIDGE", "Bridge", declared(NETWORK, "BRIDGE"), hint="Empty: a new one.")
         kind = declared(NETWORK, "PHYDEV")
-        hint = "The interface that connects the hosts."
+        hint = "A spare interface, without an address of the host. Empty: none is added."
+        if driver.uplink:
+            hint = f"The interface that carries the {driver.uplink.upper()}. Hosts may use it too."
         yield Field("PHYDEV", "Uplink", kind, hint=hint, is_required=bool(driver.uplink))
         if driver.uplink:
             label = f"{driver.uplink.upper()} ID"
@@ -236,6 +238,28 @@ class NewNetwork(_WithRange):
             yield _group_field(self.viewer)
         yield from self.range_fields("Addresses")
         yield replace(_DNS, section="Addresses")
+
+    def notes(self) -> list[str]:
+        """Return the notes on the range, and a warning about the chosen or missing uplink."""
+        notes = super().notes()
+        driver = drivers.DRIVERS.get(self.values["VN_MAD"], drivers.Driver())
+        uplink = self.values["PHYDEV"]
+        if driver.uplink == "vlan":
+            notes.append("Avoid the hosts' own VLAN: a host refuses VMs that would cut it off.")
+        elif driver.uplink or self.values["VN_MAD"] == "dummy":
+            return notes
+        elif uplink:
+            notes.append(
+                f"{uplink} becomes a port of the bridge. A host with its own address or route on"
+                f" {uplink} would be cut off, so it refuses to start these VMs. To share {uplink},"
+                " move the address to a bridge on each host and name that bridge, or choose VLAN"
+                " or VXLAN."
+            )
+        elif not self.values["BRIDGE"]:
+            notes.append(
+                "Without an uplink or an existing bridge, VMs reach only VMs on their host."
+            )
+        return notes
 
     def call(self) -> ApiCall:
         """Build the call that creates the network with its first range.

@@ -65,7 +65,7 @@ class NetworkView(ObjectView):
             **sharing(network),
             "is_filtered": filtering.is_filtered(summaries.driver(network)),
             "security_groups": self._groups(network.findtext("TEMPLATE/SECURITY_GROUPS") or ""),
-            **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS"),
+            **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS", uplink="PHYDEV"),
             **texts(network, gateway6="TEMPLATE/GATEWAY6", mask="TEMPLATE/NETWORK_MASK"),
             "ranges": [
                 numbers(address_range, id="AR_ID", used="USED_LEASES")

@@ -51,7 +51,7 @@ export const network = {
     return [
       heading(main.name, { parent: ["networks", "Networks"] }, main.may_manage && [button("Edit", "vn-edit"), button("Hold address", "vn-hold"), ownerButtons("vn", main, "networks")]),
       factsCard(facts({
-        ...ownerFacts(main), Driver: driverOf(main), Bridge: main.bridge, VLAN: main.vlan, Mask: main.mask, Gateway: main.gateway, "IPv6 gateway": main.gateway6, DNS: main.dns,
+        ...ownerFacts(main), Driver: driverOf(main), Bridge: main.bridge, Uplink: main.uplink, VLAN: main.vlan, Mask: main.mask, Gateway: main.gateway, "IPv6 gateway": main.gateway6, DNS: main.dns,
         "Security groups": groups.length > 0 && (main.is_filtered ? groups : "Not enforced on this network"),
       })),
       card("Address ranges",
