@@ -415,7 +415,7 @@ SLOW = (
     Part(
         "networks",
         (
-            *_files("tests/cloud", "firewall routers tenant_networks"),
+            *_files("tests/cloud", "firewall host_connection routers tenant_networks"),
             "tests/cloud/test_network_contract.py::*[real-",
             "tests/cloud/test_packet_filter.py::*switch-",
             "tests/cloud/test_switch_filter.py",

@@ -45,6 +45,20 @@ async def test_a_network_is_set_up_updated_and_removed(net: Net) -> None:
     await a_network_is_set_up_updated_and_removed(net)
 
 
+@pytest.mark.parametrize("net", ["simulated-fw", "simulated-ovswitch"], indirect=True)
+async def test_no_order_takes_the_hosts_own_interface(net: Net) -> None:
+    running = await net.booted()
+    new, coming = [await net.prepared(PHYDEV="eth0", BRIDGE="other") for _ in range(2)]
+    links = net.links()
+    for order in (
+        new.boot(),
+        coming.order("receive", source=None),
+        running.relink(1, PHYDEV="eth0"),
+    ):
+        assert "eth0 has an address of the host" in (await send(net.leader, order))["message"]
+        assert net.links() == links
+
+
 @on("vxlan")
 async def test_a_bridge_stays_for_a_guest_that_has_no_tap_yet(net: Net) -> None:
     last, coming = await net.booted(), await net.prepared()

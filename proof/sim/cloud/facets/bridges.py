@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from oned.agent.errors import Failed
-from oned.agent.facets.bridges import Bridges, Interface
+from oned.agent.facets.bridges import Bridges, Device, Interface
 from oned.agent.protocol.links import Tags, Uplink
 from oned.agent.system import Lock
 from proof.sim.cloud.system import SimSystem
@@ -21,6 +21,15 @@ class _Bridges:
 
     async def addresses(self, name: str) -> list[str]:
         return ["192.0.2.1"] if name == "eth0" else []
+
+    async def devices(self) -> dict[str, Device]:
+        devices = {}
+        for name, link in self._host.interfaces().items():
+            addresses = await self.addresses(name)
+            use = f"an address of the host ({addresses[0]})" if addresses else ""
+            kind = "tun" if link.kind == "tap" else link.kind
+            devices[name] = Device(kind, link.mtu, link.master, use=use)
+        return devices
 
     async def ports(self, bridge: str) -> list[str]:
         return sorted(name for name, it in self._host.interfaces().items() if it.master == bridge)

@@ -26,6 +26,25 @@ class Interface(NamedTuple):
     is_up: bool
 
 
+class Device(NamedTuple):
+    """A network interface's place among the others, and the host's own use of it.
+
+    Attributes:
+        kind: its type in ``ip link``; empty for a physical one.
+        master: the bridge or bond that it is a port of.
+        parent: the interface that it is stacked on, or a veth's peer on this host.
+        vlan: the ID of a VLAN device, else 0.
+        use: describes one address or route of the host on it. Link-local ones do not count.
+    """
+
+    kind: str
+    mtu: int
+    master: str = ""
+    parent: str = ""
+    vlan: int = 0
+    use: str = ""
+
+
 class Bridges(Protocol):
     """Reads and changes network interfaces. Reading needs no sudo, except from Open vSwitch."""
 
@@ -34,6 +53,9 @@ class Bridges(Protocol):
 
     async def addresses(self, name: str) -> list[str]:
         """Return the host's global IP addresses on an interface."""
+
+    async def devices(self) -> dict[str, Device]:
+        """Return all network interfaces by name. Unlike ``inspect``, this runs programs."""
 
     async def ports(self, bridge: str) -> list[str]:
         """Return the names of a Linux bridge's ports."""

@@ -25,7 +25,8 @@ class Interfaces(NamedTuple):
 
     Attributes:
         ports: the bridge's ports that lead to other hosts, by name.
-        addressed: those of ``uplink`` and ``phydev`` that have an address of the host.
+        addressed: has the name of ``phydev`` if the uplink needs an address on it, and it has one.
+        refusal: why attaching the uplink would cut the host off, or empty.
     """
 
     bridge: Interface | None
@@ -33,6 +34,7 @@ class Interfaces(NamedTuple):
     uplink: Interface | None
     ports: Mapping[str, Interface]
     addressed: frozenset[str]
+    refusal: str = ""
 
 
 def named(ids: Sequence[int]) -> str:
@@ -41,6 +43,15 @@ def named(ids: Sequence[int]) -> str:
     more = len(ids) - _NAMED_MAX
     text = f"Networks {listed}" if len(ids) > 1 else f"Network {listed}"
     return f"{text} and {more} more" if more > 0 else text
+
+
+def already_a_port(name: str, master: str, bridge: str) -> str:
+    """Return the message for an uplink that belongs to ``master``, so cannot join ``bridge``."""
+    owner = "Open vSwitch" if master == _SWITCH else master
+    return (
+        f"{name} is in another bridge than {bridge}, or in a bond: it belongs to {owner}."
+        f" Name that bridge as BRIDGE, or that bond as PHYDEV. {_LIST}"
+    )
 
 
 def existing_bridge(need: NetworkNeed, found: Interfaces) -> Iterator[str]:
@@ -95,17 +106,14 @@ def _uplink(need: NetworkNeed, uplink: Uplink, interfaces: Interfaces) -> Iterat
     if interfaces.phydev is None:
         yield f"PHYDEV {phydev} is missing. {_LIST}"
         return
+    master = device.master if device and name not in interfaces.ports else ""
+    is_reclaimable = uplink["kind"] and master.startswith(("onebr", _SWITCH))  # from a leftover
     if device and uplink["kind"] not in ("", device.kind):
         yield f"{name} exists, and is not a {uplink['kind']} device. {_LIST}"
-    elif device and name not in interfaces.ports:
-        # A VLAN device can be reclaimed from a leftover bridge.
-        if device.master and not (uplink["kind"] and device.master.startswith(("onebr", _SWITCH))):
-            yield f"{name} is in another bridge than {need['bridge']}. {_LIST}"
-        elif name in interfaces.addressed:
-            yield (
-                f"{name} has an address of the host, which bridge {need['bridge']} would cut off."
-                " Move the address to that bridge in the host's own configuration"
-            )
+    elif master and not is_reclaimable:
+        yield already_a_port(name, master, need["bridge"])
+    elif interfaces.refusal:
+        yield interfaces.refusal
     if uplink["is_routed"] and phydev not in interfaces.addressed:
         yield f"PHYDEV {phydev} has no IP address, which VXLAN_TEP = local_ip needs"
     yield from _mtu(

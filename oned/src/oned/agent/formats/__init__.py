@@ -4,6 +4,7 @@ The modules are mostly independent. For firewalls, begin with ``nftables``.
 
 contents       recognizes files that are not bootable disks
 image_headers  detects the format of a disk image
+ip_listing     parses the host's interfaces, addresses and routes
 iso            writes and lists CD images
 mount_table    parses the mount table, and finds unsafe NFS options
 nftables       renders security groups for Linux bridges

@@ -9,15 +9,19 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
-from oned.agent.errors import Failed
-from oned.agent.facets.bridges import Bridges, Interface
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.bridges import Bridges, Device, Interface
+from oned.agent.formats import ip_listing
 from oned.agent.linux import programs
 from oned.agent.protocol.links import CLOSED_VLAN, Tags, Uplink
 from oned.agent.system import Lock
 
 _INTERFACES = Path("/sys/class/net")
+_DATAPATHS = frozenset({"ovs-system", "ovs-netdev"})
+"""One of these interfaces exists while Open vSwitch has a bridge."""
 _IFF_UP = 1
 _SECONDS = 30
 _SHOWN = 200
@@ -63,6 +67,17 @@ class _Bridges:
         query = ("-json", "address", "show", "dev", name, "scope", "global")
         links = json.loads(await programs.run("ip", *query, seconds=_SECONDS))
         return [info["local"] for link in links for info in link.get("addr_info", ()) if info]
+
+    async def devices(self) -> dict[str, Device]:
+        """Return all network interfaces by name, with their place in Open vSwitch if readable."""
+        devices = ip_listing.devices(
+            await programs.run("ip", "-json", "-details", "address", seconds=_SECONDS),
+            await programs.run("ip", "-json", "route", "show", "table", "all", seconds=_SECONDS),
+        )
+        if devices.keys() & _DATAPATHS:
+            with suppress(Failed, Unavailable):  # Only the networks on a switch need its sudo rule.
+                await _add_switches(devices)
+        return devices
 
     async def ports(self, bridge: str) -> list[str]:
         """Return the sorted names of a Linux bridge's ports."""
@@ -149,6 +164,21 @@ class _Bridges:
 def facet() -> Bridges:
     """Return the implementation of this module's interface, for ``System.facet``."""
     return _Bridges()
+
+
+async def _add_switches(devices: dict[str, Device]) -> None:
+    """Make each switch the master of its interfaces in ``devices``, which the kernel does not show.
+
+    A tagged port that the host uses becomes a VLAN device on the switch.
+    """
+    for switch in (await vsctl(None, "--real", "list-br")).split():
+        for name in devices.keys() & (await vsctl(None, "list-ifaces", switch)).split():
+            device = devices[name]._replace(master=switch)
+            if device.use:
+                tag = (await vsctl(None, "--if-exists", "get", "Port", name, "tag")).strip()
+                if tag.isdigit():
+                    device = device._replace(parent=switch, vlan=int(tag))
+            devices[name] = device
 
 
 def _inspect(name: str) -> Interface | None:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.bridges import BRIDGES
+from oned.agent.findings.topology import Topology
 from oned.agent.protocol.links import filter_port, switch_port
 from oned.agent.system import Lock
 
@@ -43,8 +44,17 @@ class LinuxBridge:
         await self.bring_up(self.name)
 
     async def delete(self) -> None:
-        if await self.host.inspect(self.name):
+        """Delete the bridge, but never another kind of interface that has its name."""
+        if (interface := await self.host.inspect(self.name)) and interface.kind == "bridge":
             await self.host.delete(self.name, self.lock)
+
+    async def topology(self) -> Topology:
+        """Read the current state of all the host's interfaces."""
+        return Topology(await self.host.devices())
+
+    async def host_use(self) -> str:
+        """Describe an address or route of the host that depends on the bridge; "" if none does."""
+        return (await self.topology()).use_of(self.name, await self.ports())
 
     async def ports(self) -> list[str]:
         return await self.host.ports(self.name)
@@ -63,11 +73,20 @@ class LinuxBridge:
             await self.host.set_up(name, self.lock)
 
     async def set_mtu(self, name: str, mtu: int, *, may_lower: bool) -> None:
-        """Raise an interface's MTU, or with ``may_lower`` also lower it. Skip a missing one."""
+        """Raise an interface's MTU, or with ``may_lower`` also lower it. Skip a missing one.
+
+        ``name`` is the bridge or a port. The change stops where the host's own packets would be
+        lost, which is reported as a line of progress.
+        """
         interface = await self.host.inspect(name)
         if interface and (mtu > interface.mtu or (may_lower and mtu < interface.mtu)):
+            safe = (await self.topology()).safe_mtu(self.name, await self.ports(), name, mtu)
+            if safe != mtu:
+                await self.attempt.say(f"The host needs an MTU of {safe} on {name}, not {mtu}")
+            if safe == interface.mtu:
+                return
             try:
-                await self.host.set_mtu(name, mtu, self.lock)
+                await self.host.set_mtu(name, safe, self.lock)
             except Failed:
                 if await self.host.inspect(name):  # or its guest has just stopped
                     raise

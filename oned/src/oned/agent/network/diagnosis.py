@@ -10,6 +10,7 @@ from oned.agent.facets.bridges import BRIDGES
 from oned.agent.facets.health import HEALTH, Firewall
 from oned.agent.findings import firewalls
 from oned.agent.findings.networks import Interfaces
+from oned.agent.findings.topology import Topology
 from oned.agent.protocol.checks import NetworkNeed
 from oned.agent.system import System
 
@@ -26,6 +27,7 @@ class Survey:
         self._addressed: dict[str, bool] = {}
         self._switches: dict[str, list[str]] = {}
         self._firewall: Firewall | None = None
+        self._topology: Topology | None = None
 
     async def tools(self, programs: Sequence[str]) -> list[str]:
         """Return an error message for each of ``programs`` that the agent cannot use as root.
@@ -75,9 +77,10 @@ class Survey:
         if is_switch and uplink["name"] in names and bridge:  # A bond has no interface.
             ports.setdefault(uplink["name"], bridge)
         asked = [uplink["phydev"]] if phydev and uplink["is_routed"] else []
-        asked += [uplink["name"]] if device and uplink["name"] not in ports else []
         addressed = frozenset([name for name in asked if await self._has_address(name)])
-        return Interfaces(bridge, phydev, device, ports, addressed)
+        self._topology = self._topology or Topology(await self._host.devices())
+        refusal = self._topology.refusal(need["bridge"], names, uplink)
+        return Interfaces(bridge, phydev, device, ports, addressed, refusal)
 
     async def _ports(self, bridge: str, *, is_switch: bool) -> list[str]:
         """Return the names of a bridge's ports. Those of Open vSwitch are cached."""

@@ -87,7 +87,7 @@ class Segment:
         await self._save()
         await bridge.create(link["bridge_options"])
         if uplink:
-            await uplinks.attach(bridge, uplink)
+            await uplinks.attach(bridge, uplink, await self._shared_mtu(uplink))
         await self._set_mtu(link, bridge.name)
 
     async def configure(self, nic: Nic) -> None:
@@ -134,8 +134,8 @@ class Segment:
         return True
 
     async def _is_idle(self, but_for: str = "") -> bool:
-        """Return True if the bridge is unused: it has only uplinks as ports, no IP address, and no
-        expected tap.
+        """Return True if the bridge is unused: it has only uplinks as ports and no expected tap,
+        and no address or route of the host depends on it.
 
         An expected tap named ``but_for`` is ignored.
         """
@@ -143,8 +143,7 @@ class Segment:
         own = {uplink["name"] for uplink in self._uplinks()}
         if self._expected - {but_for} or set(await bridge.ports()) - own:
             return False
-        exists = await bridge.host.inspect(bridge.name)
-        return not (exists and await bridge.host.addresses(bridge.name))
+        return not await bridge.host_use()
 
     async def _reclaim(self, uplink: Uplink) -> None:
         """Delete the other bridge that has this VLAN or VXLAN device, if that bridge is unused.
@@ -186,7 +185,7 @@ class Segment:
         If the old uplink is a physical device and ``new`` has an uplink, remove the old one from
         the bridge, to avoid a loop.
 
-        If the host has an IP address on the bridge, the old uplink must stay instead. Then raise
+        If the host itself depends on the bridge, the old uplink must stay instead. Then raise
         ``Failed`` if ``new`` has an uplink, and otherwise clear ``old["uplink"]`` so that it is not
         detached later.
         """
@@ -194,10 +193,10 @@ class Segment:
         uplink = old["uplink"]
         if not uplink or uplink["name"] not in await bridge.ports():
             return
-        if await bridge.host.addresses(bridge.name):
+        if use := await bridge.host_use():
             if new["uplink"]:
                 raise Failed(
-                    f"{bridge.name} has an address of the host, so {uplink['name']} stays in it."
+                    f"{use}, so {uplink['name']} stays in {bridge.name}."
                     " Replace it in the host's own configuration"
                 )
             old["uplink"] = None
@@ -224,13 +223,18 @@ class Segment:
         """
         bridge = self._bridge
         uplink = link["uplink"]
-        if uplink and uplink["kind"]:
-            wanted = max(it["mtu"] for it in self._links.values())
-            mtu = await uplinks.usable_mtu(bridge, uplink, wanted)
+        if uplink and (mtu := await self._shared_mtu(uplink)):
             for interface in (uplink["name"], name):
                 await bridge.set_mtu(interface, mtu, may_lower=True)
         elif link["mtu"] > ETHERNET_MTU:
             await bridge.set_mtu(name, link["mtu"], may_lower=False)
+
+    async def _shared_mtu(self, uplink: Uplink) -> int:
+        """Return the links' largest MTU as far as PHYDEV allows, or 0 for a physical uplink."""
+        if not uplink["kind"]:
+            return 0
+        wanted = max(link["mtu"] for link in self._links.values())
+        return await uplinks.usable_mtu(self._bridge, uplink, wanted)
 
     async def _save(self) -> None:
         """Write the record if it has changed and has any link."""

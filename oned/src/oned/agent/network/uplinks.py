@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from oned.agent.errors import Failed
+from oned.agent.findings import networks
 from oned.agent.network.bridge import LinuxBridge
 from oned.agent.protocol import Nic
 from oned.agent.protocol.links import ETHERNET_MTU, VXLAN_HEADERS, Link, Uplink
@@ -39,31 +40,41 @@ async def usable_mtu(bridge: LinuxBridge, uplink: Uplink | None, wanted: int) ->
 
 
 async def check(bridge: LinuxBridge, uplink: Uplink) -> None:
-    """Raise ``Failed`` unless the uplink can be attached to the bridge, or already is."""
+    """Raise ``Failed`` unless the uplink can be attached to the bridge, or already is.
+
+    That includes an uplink that would cut off an address or route of the host. Changes nothing.
+    """
     name = uplink["name"]
     advice = "To see the interfaces, run on the host: ip link"
     interface = await bridge.host.inspect(name)
-    is_port = name in await bridge.ports()
+    ports = await bridge.ports()
+    is_port = name in ports
     if is_port and not uplink["kind"]:
         return
     if not await bridge.host.inspect(uplink["phydev"]):
         raise Failed(f"PHYDEV {uplink['phydev']} is missing. {advice}")
     if interface and uplink["kind"] not in ("", interface.kind):
         raise Failed(f"{name} exists, and is not a {uplink['kind']} device. {advice}")
-    if interface and not is_port:
-        if interface.master:
-            raise Failed(f"{name} is in another bridge than {bridge.name}. {advice}")
-        if uplink["kind"] and await bridge.host.addresses(name):
-            raise Failed(f"{name} has an address of the host, which a bridge would cut off")
+    if interface and is_port:
+        return
+    if interface and interface.master:
+        raise Failed(networks.already_a_port(name, interface.master, bridge.name))
+    if refusal := (await bridge.topology()).refusal(bridge.name, ports, uplink):
+        raise Failed(refusal)
 
 
-async def attach(bridge: LinuxBridge, uplink: Uplink) -> None:
-    """Create the uplink's device if needed, bring it up, and add it to the bridge."""
+async def attach(bridge: LinuxBridge, uplink: Uplink, mtu: int = 0) -> None:
+    """Create the uplink's device if needed, bring it up, and add it to the bridge.
+
+    A VLAN or VXLAN device first gets ``mtu``, if given, because the bridge takes on its MTU.
+    """
     name = uplink["name"]
     if uplink["kind"]:
         await bridge.bring_up(uplink["phydev"])
         if not await bridge.host.inspect(name):
             await bridge.host.create_uplink(uplink, bridge.lock)
+        if mtu:
+            await bridge.set_mtu(name, mtu, may_lower=True)
         await bridge.bring_up(name)
     if name not in await bridge.ports():
         await bridge.bring_up(name)
@@ -79,5 +90,5 @@ async def detach(bridge: LinuxBridge, uplink: Uplink) -> None:
     is_ours = (
         interface and uplink["kind"] and interface.kind == uplink["kind"] and not interface.master
     )
-    if is_ours and not await bridge.host.addresses(name):
+    if is_ours and not (await bridge.topology()).use_of(name):
         await bridge.host.delete(name, bridge.lock)
