@@ -325,3 +325,39 @@ async def test_a_protection_in_a_cluster_prevents_it_until_removed(outputs, data
     assert (code != 0, "Cluster 0: GRAPHICS/PASSWD" in errors, "s3cret" in errors) == (1, 1, 0)
     await one("cluster.update", 0, "", 0)
     assert (await typed(*CHECK))[0] == 0
+
+
+@pytest.fixture
+def with_failure_hook(old):
+    script = {"COMMAND": "ft/host_error.rb", "ARGUMENTS": "$TEMPLATE -m"}
+    old.add("HOOK", "ha", TYPE="state", TEMPLATE={"RESOURCE": "HOST", "STATE": "ERROR"} | script)
+
+
+@pytest.mark.parametrize(
+    "decision",
+    [
+        ("host.update", 0, "FENCE_AGENT=fence_dummy", 1),
+        ("cluster.update", 0, "HA_BLOCKLIST=YES", 1),
+        ("cluster.update", 0, "HA_POLICY=NONE", 1),
+        ("hook.delete", 1),
+    ],
+)
+async def test_failed_hosts_need_a_decision(with_failure_hook, outputs, typed, one, decision):
+    activate = ("zone.activate", 0, False, OPTIONS)
+    skipping = ("onezone", "activate", 0, "--front-end", "old", "--check", "--skip", "node1")
+    code, output, _ = await typed(*skipping)
+    assert (code, "no HA_POLICY" in output) == (0, True)
+    with pytest.raises(pyone.OneActionException, match="echo HA_POLICY=RESTART"):
+        await one(*activate)
+    await one("cluster.update", 0, "HA_POLICY=RESTART", 1)
+    with pytest.raises(pyone.OneActionException, match="Host 0: It has no fence device"):
+        await one(*activate)
+    await one(*decision)
+    await one(*activate)
+
+
+async def test_custom_probes_are_named(outputs, typed):
+    for name in ("cpu.sh", "gpus.sh"):
+        outputs["old"] += f"\nprobe im/kvm-probes.d/host/system/{name}"
+    code, output, _ = await typed("onezone", "activate", 0, "--front-end", "old", "--check")
+    assert (code, "gpus.sh" in output, "cpu.sh" in output) == (0, True, False)

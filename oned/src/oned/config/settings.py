@@ -325,6 +325,9 @@ DEFAULT_ENCRYPTED = {
 }
 """Attributes that are stored encrypted, by resource."""
 
+ALWAYS_ENCRYPTED = {name: DEFAULT_ENCRYPTED[name] for name in ("DATASTORE", "HOST", "MARKETPLACE")}
+"""The zone's own credentials, by resource. They are encrypted even if a list omits them."""
+
 RESTRICTED_SUFFIX = "_RESTRICTED_ATTR"
 ENCRYPTED_SUFFIX = "_ENCRYPTED_ATTR"
 

@@ -13,7 +13,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
-from oned.resources.zone.activation import old_settings
+from oned.resources.zone.activation import old_probes, old_settings
 from oned.template import Template
 
 _REMOTES = ("remotes", "../var/remotes", "../../var/lib/one/remotes")
@@ -21,7 +21,7 @@ _REMOTES = ("remotes", "../var/remotes", "../../var/lib/one/remotes")
 
 
 def compare(space: Workspace, old_config: Path) -> Iterator[Finding]:
-    """Yield a note for each old driver setting or network hook that would no longer apply.
+    """Yield a note for each old driver setting, network hook or probe that would no longer apply.
 
     These are not errors: the new zone can adopt the settings, and its activation checks that. Raise
     ``SourceError`` if a file cannot be read.
@@ -41,19 +41,26 @@ def compare(space: Workspace, old_config: Path) -> Iterator[Finding]:
         }
     except OSError as error:
         raise SourceError(f"{error.filename}: {error.strerror}") from None
-    scripts = (
-        str(path.relative_to(remote))
-        for remote in remotes
-        for pattern in old_settings.HOOKS
-        for path in remote.glob(pattern)
-        if path.is_file() and path.stat().st_mode & 0o111
-    )
+    hooks = _scripts(remotes, old_settings.HOOKS)
+    probes = _scripts(remotes, old_probes.PATTERNS)
     differences = [*old_settings.of_files(files, _cloud(space))]
-    differences += [("vnm", hook) for hook in old_settings.of_hooks(scripts)]
+    differences += [("vnm", hook) for hook in old_settings.of_hooks(hooks)]
+    differences += [("im", probe) for probe in old_probes.of_scripts(probes)]
     for name, difference in differences:
         yield Finding(
             Severity.NOTE, "SETTING", None, name, f"{difference.problem}.", difference.action
         )
+
+
+def _scripts(remotes: list[Path], patterns: tuple[str, ...]) -> list[str]:
+    """Return the relative paths of the executable files below ``remotes`` that match a pattern."""
+    return [
+        str(path.relative_to(remote))
+        for remote in remotes
+        for pattern in patterns
+        for path in remote.glob(pattern)
+        if path.is_file() and path.stat().st_mode & 0o111
+    ]
 
 
 def _read(paths: list[Path]) -> str | None:

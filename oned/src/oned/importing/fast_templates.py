@@ -43,7 +43,7 @@ def split(body: str, only: Container[str] | None = None) -> Parts | None:
     after.
 
     Return None if ``body`` is too long, or not exactly as the daemon writes it. If ``only`` is
-    given, other attributes are skipped.
+    given, other attributes of TEMPLATE are skipped.
     """
     if len(body) > _LENGTH_MAX or body.count(_OPENING) != 1:
         return None
@@ -51,7 +51,7 @@ def split(body: str, only: Container[str] | None = None) -> Parts | None:
     spec, middle = _template(body, start + len(_OPENING), only)
     if not body.startswith(_BETWEEN, middle) or markup.is_text(body, start):
         return None
-    template, end = _template(body, middle + len(_BETWEEN), only)
+    template, end = _template(body, middle + len(_BETWEEN), None)
     if not body.startswith(_CLOSING, end):
         return None
     return Parts(body[:start], spec, template, body[end + len(_CLOSING) :])

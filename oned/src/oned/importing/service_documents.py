@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable
 from typing import Any
 
 from oned.resources.documents import Document
+from oned.template import Template, Vector
 
 _RENAMED = {"custom_attrs": "user_inputs", "custom_attrs_values": "user_inputs_values"}
-_ASSIGNMENT = re.compile(r"""(\w+)\s*=\s*(\[(?:"[^"]*"|[^\]"])*+\]|"[^"]*"|[^\n,\]]*)""")
 
 
 def upgrade(document: Document, version: tuple[int, int]) -> None:
@@ -35,19 +34,17 @@ def _service(content: dict[str, Any]) -> None:
 
 
 def _contents(text: str) -> dict[str, Any]:
-    """Parse a template's text into a dict. Vectors and repeated attributes become lists."""
+    """Parse a template's text into a dict. Vectors and repeated attributes become lists.
+
+    Raise ``TemplateError`` if the text is malformed.
+    """
     attributes: dict[str, list[Any]] = {}
-    for name, value in _ASSIGNMENT.findall(text):
-        items = {key: _unquoted(item) for key, item in _ASSIGNMENT.findall(value[1:-1])}
-        attributes.setdefault(name, []).append(items if value.startswith("[") else _unquoted(value))
+    for name, value, _ in Template.parse(text, literal=True):
+        attributes.setdefault(name, []).append(dict(value) if isinstance(value, Vector) else value)
     return {
         name: values[0] if len(values) == 1 and isinstance(values[0], str) else values
         for name, values in attributes.items()
     }
-
-
-def _unquoted(text: str) -> str:
-    return text.strip().strip('"')
 
 
 def _kubernetes_cluster(content: dict[str, Any]) -> None:

@@ -12,7 +12,7 @@ from oned import textfiles
 from oned.config import Config, names, parse_config
 from oned.config.declarations import METADATA, Group, Section, Single
 from oned.config.reader import MAXIMUM_SIZE
-from oned.config.settings import ENCRYPTED_SUFFIX, RESTRICTED_SUFFIX
+from oned.config.settings import ALWAYS_ENCRYPTED, ENCRYPTED_SUFFIX, RESTRICTED_SUFFIX
 from oned.errors import ConfigError, TemplateError
 from oned.importing.findings import Finding, Severity
 from oned.importing.staging import SourceError
@@ -31,6 +31,11 @@ _DAEMON_SETTINGS = frozenset(
 )
 """Settings that describe the old daemon rather than its cloud, and are not compared."""
 _LEADER_HOOKS = ("RAFT_LEADER_HOOK", "RAFT_FOLLOWER_HOOK")
+_OF_ABSENT_DRIVERS = re.compile(
+    r"(VM|IMAGE|VNET|DATASTORE)/((NIC|NIC_ALIAS|DISK)/)?VCENTER_\w+"
+    r"|HOST/((VCENTER|NSX|EC2|AZ)_\w+|ONE_PASSWORD)"
+)
+"""Attributes, as RESOURCE/PATH, that only the drivers for vCenter and other clouds used."""
 
 
 def load(path: Path) -> tuple[Template, Config]:
@@ -101,18 +106,7 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
             problem = "It differs in the new oned.conf."
             action = f"To keep it, set: {text}"
             yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
-    for suffix, lists, effect in (
-        (RESTRICTED_SUFFIX, new.restricted_attributes, "Users could set"),
-        (ENCRYPTED_SUFFIX, new.encrypted_attributes, "These would not be decrypted"),
-    ):
-        for name in (key for key in attributes.names() if key.endswith(suffix)):
-            known = lists.get(name.removesuffix(suffix), ())
-            if lost := [
-                path for path in map(str, attributes.values(name)) if not _covers(known, path)
-            ]:
-                action = f"Copy all its lines: a {name} in oned.conf replaces the default list."
-                problem = f"{effect}: {', '.join(lost)}."
-                yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
+    yield from _list_findings(attributes, new)
     yield from _zone_findings(attributes)
     before = old.database
     after = new.database
@@ -129,6 +123,33 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
     ):
         problem = f"These settings have no effect here: {', '.join(unused)}."
         yield Finding(Severity.NOTE, _KIND, None, "", problem, "Check those that you changed.")
+
+
+def _list_findings(attributes: Template, new: Config) -> Iterator[Finding]:
+    """Yield a note for each old list of restricted or encrypted attributes with more than ``new``.
+
+    Attributes of drivers that do not exist here are skipped. The advice keeps what ``new`` guards.
+    """
+    for suffix, lists, effect in (
+        (RESTRICTED_SUFFIX, new.restricted_attributes, "Users could set"),
+        (ENCRYPTED_SUFFIX, new.encrypted_attributes, "These would not be decrypted"),
+    ):
+        for name in (key for key in attributes.names() if key.endswith(suffix)):
+            resource = name.removesuffix(suffix)
+            current = lists.get(resource, ())
+            always = ALWAYS_ENCRYPTED.get(resource, ()) if suffix == ENCRYPTED_SUFFIX else ()
+            old = tuple(str(path).upper() for path in attributes.values(name) if path)
+            if lost := [
+                path
+                for path in old
+                if not _covers((*current, *always), path)
+                and not _OF_ABSENT_DRIVERS.fullmatch(f"{resource}/{path}")
+            ]:
+                action = "Copy all its lines to the new oned.conf."
+                if added := [path for path in current if not _covers(old, path)]:
+                    action += f" They replace the default list, so also add: {', '.join(added)}."
+                problem = f"{effect}: {', '.join(lost)}."
+                yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
 
 
 def _covers(known: tuple[str, ...], path: str) -> bool:

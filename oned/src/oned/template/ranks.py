@@ -52,6 +52,12 @@ def parse(text: str) -> Rank:
     return lambda attributes: value if isfinite(value := rank(attributes)) else 0
 
 
+def names(text: str) -> list[str]:
+    """Return the attributes that a rank names, in upper case, without validating the rank."""
+    words = (token.strip('"').upper() for token in _TOKEN.findall(text))
+    return [word for word in words if re.match("/*[A-Z_]", word)]
+
+
 def _chain(tokens: deque[str], level: int = 0) -> Rank:
     """Consume and compile a sum (``level`` 0), a product (1) or a single factor (2)."""
     if level == len(_BY_PRECEDENCE):

@@ -274,3 +274,15 @@ def test_times_from_the_future_are_limited_when_read_and_not_rewritten(cloud):
     assert times == [f"{START} {now}", f"{now} 0"]
     cloud.known.now = later
     assert listed(cloud, "UNAME MONTH HOURS", "vmpool.showback", -2, *ALWAYS) == bills
+
+
+def test_a_record_keeps_the_user_template_of_its_time(cloud):
+    cloud.start()
+    text = f'CENTER=a LARGE={"x" * 20_000} PIN=1234 USER_INPUTS=[PIN="M|password|Your PIN"]'
+    cloud.admin("vm.update", 0, TemplateArgument.parse(text), 1)
+    after(cloud, 2, "chown", 0, 0, 0)
+    cloud.admin("vm.update", 0, TemplateArgument.parse("CENTER=b"), 0)
+    assert accounted(cloud, "VM/USER_TEMPLATE/CENTER") == ["a", "b"]
+    answer = "".join(cloud.admin("vmpool.accounting", -2, -1, -1).parts())
+    assert "LARGE" not in answer
+    assert "[1234]" not in answer

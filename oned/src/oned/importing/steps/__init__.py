@@ -19,6 +19,7 @@ from oned.importing.steps import (
     markets,
     networks,
     quotas,
+    requirements,
     routers,
     storage,
     zone,
@@ -54,5 +55,6 @@ def run(space: Workspace, version: str, place: Place | None) -> None:
     networks.store(space)
     storage.store(space, vms.images)
     hosts.store(space)
+    requirements.check(space)
     quotas.convert(space)
     zone.finish(space)

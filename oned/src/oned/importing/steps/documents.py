@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from oned.errors import TemplateError
 from oned.importing import service_documents
 from oned.importing.bodies import Element
 from oned.importing.steps import vm_attributes
@@ -21,7 +22,7 @@ def convert(space: Workspace) -> None:
         """Upgrade a document's JSON and store it. If the upgrade fails, report that and keep it."""
         try:
             service_documents.upgrade(document, space.version)
-        except (LookupError, ValueError, TypeError, AttributeError, RecursionError):
+        except (LookupError, ValueError, TypeError, AttributeError, RecursionError, TemplateError):
             problem = "Its JSON cannot be converted to the format of 7.4, and is kept as it is"
             space.note(document, problem, "Check it with the service that it belongs to.")
         space.store(document)

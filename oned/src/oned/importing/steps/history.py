@@ -33,7 +33,7 @@ _OF_VM = {
     **dict.fromkeys(("NAME", "UNAME", "GNAME", "DEPLOY_ID"), str),
 }
 _COUNTERS = ("NETRX", "NETTX")
-_KEPT = frozenset({*ledger.KEPT, "LABELS"})
+_KEPT = frozenset(ledger.KEPT)
 _RECORD = fast_templates.record_pattern([tag for _, tag, _ in _FIELDS], optional=_SINCE_7)
 _SAMPLE = {tag: BodyPath(None, tag) for tag in _COUNTERS}
 
@@ -155,7 +155,7 @@ def _parsed_copy(body: str) -> _Copy | None:
     return _Copy(
         *(bodies.fields(copy), bodies.fields(copy.find("MONITORING"))),
         bodies.template(copy.find("TEMPLATE"), ledger.KEPT),
-        bodies.template(copy.find("USER_TEMPLATE"), ("LABELS",)),
+        bodies.template(copy.find("USER_TEMPLATE")),
     )
 
 

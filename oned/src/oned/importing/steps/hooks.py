@@ -11,29 +11,30 @@ from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Severity
 from oned.importing.workspace import NO_ACTION, Workspace
+from oned.model.calls.registry import Registry
 from oned.resources.catalogue import all_methods
 from oned.resources.hooks import attributes
 from oned.resources.hooks.log import LOG, Record
 from oned.resources.hooks.model import Hook
 from oned.resources.hooks.queue import Job
+from oned.resources.zone.activation import failure_hook
 
 
 def convert(space: Workspace) -> None:
     """Validate and store all hooks, with their execution logs."""
 
     def hook(hook: Hook, _element: Element) -> None:
-        """Store a hook and its readable log records, and report the program that it needs.
+        """Check a hook, and store it with its readable log records.
 
-        An invalid hook is reported as unsupported, and made read-only.
+        OpenNebula's hook for failed hosts is made read-only, so that it never runs.
         """
-        normal = replace(hook, template=hook.template.copy())
-        with space.checking(hook, "Change or delete the hook in OpenNebula."):
-            attributes.normalize(normal, methods(), space.config)
-            where = "the hosts" if hook.is_remote else "the new servers"
-            program = hook.template.get("COMMAND").split()[0]
-            space.note(hook, f"It runs {program} after activation", f"Install that on {where}.")
-            if normal.trigger != hook.trigger:
-                hook.template = normal.template
+        if options := failure_hook.recognize(hook):
+            for concern in failure_hook.describe(options):
+                space.note(hook, concern.problem, concern.action)
+            hook.make_read_only("HA_POLICY and fencing replace it.")
+            hook.lock = None  # It must remain possible to delete it.
+        else:
+            _check(space, hook, methods())
         space.store(hook)
         for _, execution, body in space.staging.rows(LOG.name, hook.oid):
             try:
@@ -44,6 +45,22 @@ def convert(space: Workspace) -> None:
 
     methods = cache(all_methods)
     space.each(Hook, hook)
+
+
+def _check(space: Workspace, hook: Hook, methods: Registry) -> None:
+    """Normalize a hook's trigger, and report what it needs. Make an invalid hook read-only."""
+    normal = replace(hook, template=hook.template.copy())
+    with space.checking(hook, "Change or delete the hook in OpenNebula."):
+        attributes.normalize(normal, methods, space.config)
+        where = "the hosts" if hook.is_remote else "the new servers"
+        program = hook.template.get("COMMAND").split()[0]
+        space.note(hook, f"It runs {program} after activation", f"Install that on {where}.")
+        if normal.trigger != hook.trigger:
+            hook.template = normal.template
+    if failure_hook.is_for_failed_hosts(hook):
+        problem = "It runs for failed hosts, whose VMs move only after fencing"
+        action = "If it restarts VMs, replace it with HA_POLICY and each host's FENCE_AGENT."
+        space.note(hook, problem, action)
 
 
 def _record(hook: int, execution: int, body: str) -> Record:

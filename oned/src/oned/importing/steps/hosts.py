@@ -9,12 +9,14 @@ import msgspec
 
 from oned.agent.protocol.inventory import Device, Inventory, Node
 from oned.config.restricted import IO_LIMITS
+from oned.config.settings import ALWAYS_ENCRYPTED
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Severity
 from oned.importing.workspace import Workspace
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
+from oned.model.pools import encryption
 from oned.resources.clusters import DEFAULT, Cluster, Member
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import methods
@@ -42,7 +44,7 @@ def read(space: Workspace) -> None:
         """Check a host, reset its usage, store its inventory, and keep it in memory.
 
         With an unsupported VM_MAD it becomes read-only and OFFLINE. If its cluster is missing, it
-        joins the default one.
+        joins the default one. Its fence credentials are encrypted.
         """
         host.state = _WHILE_MONITORING.get(host.state, host.state)
         if host.vm_mad not in DRIVERS:
@@ -60,6 +62,8 @@ def read(space: Workspace) -> None:
         _inventory(space, host, element)
         if not host.read_only:
             _check_template(space, host, methods.RESOURCE.schema)
+        if cipher := space.target.cipher:
+            encryption.seal(host.template, ALWAYS_ENCRYPTED["HOST"], cipher)
         space.hold(host)
 
     def cluster(cluster: Cluster, _element: Element) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 
+from oned.config.settings import ALWAYS_ENCRYPTED
 from oned.importing.bodies import Element
 from oned.importing.workspace import Workspace
 from oned.model.federation import membership
@@ -34,8 +35,7 @@ def convert(space: Workspace) -> None:
             action = "To add or delete apps, name the host of its web server in BRIDGE_LIST."
             space.note(market, "Its files are on the old front-end", action)
         if cipher := space.target.cipher:
-            secrets = space.config.encrypted_attributes.get(market.KIND.setting_prefix, ())
-            encryption.seal(market.template, secrets, cipher)
+            encryption.seal(market.template, ALWAYS_ENCRYPTED["MARKETPLACE"], cipher)
         space.hold(market)
 
     def app(app: App, _element: Element) -> None:

@@ -6,13 +6,14 @@ from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
 
+from oned.config.settings import ALWAYS_ENCRYPTED
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.steps import hosts
 from oned.importing.workspace import WAIT, Workspace
 from oned.model.common import checks
 from oned.model.pools import encryption
-from oned.resources.datastores import Datastore, attributes, backends, buckets
+from oned.resources.datastores import Datastore, attributes, backends
 from oned.resources.datastores.model import DISABLED, Type
 from oned.resources.images import attributes as image_attributes
 from oned.resources.images import model as images
@@ -52,8 +53,7 @@ def _datastore(space: Workspace, datastore: Datastore) -> None:
         for problem in trial.template.get(warnings.ATTRIBUTE).splitlines():
             space.note(datastore, problem)
     if cipher := space.target.cipher:  # OpenNebula stores the keys of a bucket in clear text.
-        secrets = space.config.encrypted_attributes.get(Datastore.KIND.setting_prefix, ())
-        encryption.seal(datastore.template, [it for it in buckets.KEYS if it in secrets], cipher)
+        encryption.seal(datastore.template, ALWAYS_ENCRYPTED["DATASTORE"], cipher)
     if datastore.read_only:
         datastore.state = DISABLED if datastore.is_system else datastore.state
     elif datastore.is_backup and not datastore.is_dummy:

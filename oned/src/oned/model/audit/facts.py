@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from functools import cache, lru_cache
 from typing import Any, NamedTuple
 
+from oned.config.settings import ALWAYS_ENCRYPTED
 from oned.model.access import acl
 from oned.model.access.acl import ObjectType, Rule
 from oned.model.accounts import denials, passwords, quotas, second_factors, vlans
@@ -92,7 +93,9 @@ def ownership(kind: Kind, row: Any) -> Facts:
 
 def _secret_paths(call: Call, holder: PoolObject) -> tuple[str, ...]:
     """Return the attributes of an object that are known to be secret."""
-    return TOKEN_PASSWORD, *call.config.encrypted_attributes.get(holder.KIND.setting_prefix, ())
+    prefix = holder.KIND.setting_prefix
+    listed = call.config.encrypted_attributes.get(prefix, ())
+    return TOKEN_PASSWORD, *listed, *ALWAYS_ENCRYPTED.get(prefix, ())
 
 
 def _of_user(call: Call, row: Row) -> Facts:

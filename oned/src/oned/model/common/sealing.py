@@ -10,6 +10,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import NamedTuple, Self, TypeVar
 
+from oned.config.settings import ALWAYS_ENCRYPTED
 from oned.model.accounts import protection
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -20,6 +21,7 @@ from oned.model.pools.objects import MODELS, Kind, PoolObject
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
 from oned.template import Attribute, Template, Vector
 
 T = TypeVar("T", bound=PoolObject)
@@ -30,8 +32,14 @@ _FORMER = "ONE_KEY_FORMER"
 
 
 def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
-    """The attributes of a resource that are stored encrypted: ``NAME`` or ``VECTOR/ITEM``."""
-    return call.config.encrypted_attributes.get(kind.setting_prefix, ())
+    """Return the attributes of a resource that are stored encrypted: ``NAME`` or ``VECTOR/ITEM``.
+
+    These are oned.conf's list and, from zone level 7, the zone's own credentials. Below that level,
+    a server may lead that decrypts only what the list names.
+    """
+    listed = call.config.encrypted_attributes.get(kind.setting_prefix, ())
+    omitted = [path for path in ALWAYS_ENCRYPTED.get(kind.setting_prefix, ()) if path not in listed]
+    return (*listed, *omitted) if omitted and call.has(Level.SHARED_FAULTS) else listed
 
 
 def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
+from oned.config.settings import ALWAYS_ENCRYPTED
 from oned.errors import TemplateError
 from oned.model.accounts.second_factors import SUNSTONE_SECRET
 from oned.model.calls.call import Call
@@ -134,7 +135,8 @@ def _shown(view: Call, parameter: Parameter, sent: Any, parsed: Any) -> Any:
         return HIDDEN if parameter.secret else sent
     # Use the secret attributes of all resources: one.template.instantiate, for example, carries a
     # VM's attributes.
-    paths = {"TOKEN_PASSWORD", *chain(*view.config.encrypted_attributes.values())}
+    lists = (*view.config.encrypted_attributes.values(), *ALWAYS_ENCRYPTED.values())
+    paths = {"TOKEN_PASSWORD", *chain(*lists)}
     text = sent.upper()
     if SUNSTONE_SECRET in text:
         return HIDDEN

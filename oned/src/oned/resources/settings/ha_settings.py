@@ -83,8 +83,8 @@ def check_host(call: Call, new: Template, old: Template) -> None:
     check_level(call, new, old)
     if not new.get("FENCE_AGENT"):
         return
-    encrypted = call.config.encrypted_attributes.get("HOST", ())
-    if new.get("FENCE_PASSWORD") and "FENCE_PASSWORD" not in encrypted:
+    is_listed = "FENCE_PASSWORD" in call.config.encrypted_attributes.get("HOST", ())
+    if new.get("FENCE_PASSWORD") and not (is_listed or call.has(Level.SHARED_FAULTS)):
         raise internal_error(
             "FENCE_PASSWORD would be stored in clear text. Add it to HOST_ENCRYPTED_ATTR in"
             " oned.conf"

@@ -5,6 +5,7 @@ The row has the VM's owner and size during that stay. It never changes once the 
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -14,7 +15,7 @@ from oned.model.tables import series
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.vms.model import HistoryRecord, Vm
-from oned.template import Template
+from oned.template import Template, Vector
 
 OPEN_SCALE = 40
 NEVER = 2**OPEN_SCALE
@@ -23,6 +24,8 @@ KEPT = (
     *("CPU", "CPU_COST", "DISK", "DISK_COST", "MEMORY", "MEMORY_COST", "NIC", "NIC_ALIAS", "PCI"),
     *("TEMPLATE_ID", "VCPU", "VMID"),
 )
+_USER_TEMPLATE_MAX = 16 << 10
+"""The characters of USER_TEMPLATE that each new record may copy, besides LABELS."""
 _DISK_SIZES = ("SIZE", "DISK_SNAPSHOT_TOTAL_SIZE")
 
 
@@ -95,7 +98,26 @@ def close(draft: Draft, record: HistoryRecord) -> None:
     if row is None or not row.etime:
         counters = traffic(call, record) or (row.traffic if row else "")
         vm = call.peek(Vm, record.oid) or draft.edit(Vm, record.oid)  # A reclaimed VM may be new.
-        draft.put(LEDGER, closed(vm, record, counters))
+        draft.put(LEDGER, closed(replace(vm, template=_recorded(vm.template)), record, counters))
+
+
+def _recorded(template: Template) -> Template:
+    """Return the attributes of a USER_TEMPLATE that a new record keeps.
+
+    These are LABELS, and the shortest others that fit ``_USER_TEMPLATE_MAX``. Answers to password
+    inputs are left out, because their owner could not remove them from a record.
+    """
+    inputs = template.vector("USER_INPUTS") or Vector({})
+    sizes: Counter[str] = Counter()
+    for attribute in template:
+        if attribute.name != "LABELS" and "|password" not in inputs.get(attribute.name, "").lower():
+            sizes[attribute.name] += len(Template.stored([attribute]).to_text())
+    kept = {"LABELS"}
+    total = 0
+    for name, size in reversed(sizes.most_common()):
+        if (total := total + size) <= _USER_TEMPLATE_MAX:
+            kept.add(name)
+    return Template.stored([attribute for attribute in template if attribute.name in kept])
 
 
 def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
@@ -115,12 +137,10 @@ def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
 def summarize(vm: Vm, record: HistoryRecord | None) -> Vm:
     """Return a copy of the VM for accounting, with ``record`` as its history record.
 
-    Its templates keep only capacity, costs, devices, IDs and LABELS. Other attributes, such as the
-    context, may be large or confidential.
+    Its USER_TEMPLATE is unchanged. Its TEMPLATE keeps only capacity, costs, devices and IDs: other
+    attributes, such as the context, may be large or confidential.
     """
-    spec = _only(vm.spec, KEPT)
-    template = _only(vm.template, ("LABELS",))
-    return replace(vm, spec=spec, template=template, record=record)
+    return replace(vm, spec=_only(vm.spec, KEPT), record=record)
 
 
 def traffic(call: Call, record: HistoryRecord) -> str:

@@ -37,7 +37,14 @@ from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps import storage
 from oned.resources.vms.storage import stored_files
-from oned.resources.zone.activation import old_settings, old_volumes, tpms, vm_files
+from oned.resources.zone.activation import (
+    failure_hook,
+    old_probes,
+    old_settings,
+    old_volumes,
+    tpms,
+    vm_files,
+)
 from oned.resources.zone.activation.old_settings import Concern
 
 _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
@@ -71,9 +78,9 @@ ssh -n -oBatchMode=yes -oConnectTimeout=5 -oControlPath=none -oUpdateHostKeys=no
 _SETTINGS = """\
 [ ! -f {path} ] || echo "file {name} $(head -c {size} {path} | base64 | tr -d '\\n')"
 """
-_HOOKS = """\
+_SCRIPTS = """\
 [ ! -d {remotes} ] || (cd {remotes} && for it in {patterns}; do
-    [ ! -f "$it" ] || [ ! -x "$it" ] || echo "hook $it"
+    [ ! -f "$it" ] || [ ! -x "$it" ] || echo "{word} $it"
 done)
 """
 _END = "echo end\n"
@@ -386,6 +393,10 @@ class _Survey:
             self._concern(name, concern)
         for concern in old_settings.of_hooks(self._reported("hook")):
             self._concern("Network drivers", concern)
+        for concern in old_probes.of_scripts(self._reported("probe")):
+            self._concern("Monitoring", concern)
+        for subject, concern in failure_hook.check(call, hosts, self._skipped):
+            self._concern(subject, concern)
 
     def _concern(self, subject: str, concern: Concern) -> None:
         """Add a concern to the verdict: as a problem if guests would lose something, else as a
@@ -409,7 +420,7 @@ def _listing(datastore: Datastore) -> str:
 
 
 def _drivers(remotes: str) -> str:
-    """Return the script lines that print the drivers' configuration files, and name their hooks.
+    """Return the script lines that print the drivers' settings, and name their hooks and probes.
 
     ``remotes`` is the directory of OpenNebula's drivers on the machine.
     """
@@ -419,7 +430,10 @@ def _drivers(remotes: str) -> str:
         _SETTINGS.format(name=name, path=f"{folder}/{name}", size=old_settings.FILE_BYTES)
         for name, folder in folders.items()
     )
-    return files + _HOOKS.format(remotes=remotes, patterns=" ".join(old_settings.HOOKS))
+    return files + "".join(
+        _SCRIPTS.format(remotes=remotes, word=word, patterns=" ".join(patterns))
+        for word, patterns in (("hook", old_settings.HOOKS), ("probe", old_probes.PATTERNS))
+    )
 
 
 def _daemons(name: str, processes: list[str], *, is_enabled: bool) -> Iterator[str]:

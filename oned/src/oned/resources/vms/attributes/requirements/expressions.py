@@ -13,6 +13,7 @@ import operator
 import re
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from itertools import pairwise
 from typing import TypeAlias
 
 from oned.resources.vms.attributes.requirements.patterns import Budget, Pattern
@@ -31,6 +32,7 @@ _TOKEN = re.compile(r'"[^"]*"|[\w.-]+|!=|@>|\S')
 _OPERAND = re.compile(r'"[^"]*"|[\w.-]+')
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 _ORDER = {"<": operator.lt, ">": operator.gt}
+_SIGNS = ("=", "!=", "@>", *_ORDER)
 
 
 class ExpressionError(ValueError):
@@ -52,6 +54,12 @@ def parse(text: str) -> Requirement:
     if tokens:
         raise ExpressionError(f"unexpected {tokens[0]}")
     return requirement
+
+
+def names(text: str) -> list[str]:
+    """Return the attributes that an expression compares, in upper case, without validating it."""
+    pairs = pairwise(_TOKEN.findall(text))
+    return [name.strip('"').upper() for name, sign in pairs if sign in _SIGNS]
 
 
 def _expression(tokens: deque[str]) -> Requirement:
@@ -85,7 +93,7 @@ def _term(tokens: deque[str]) -> Requirement:
     name = _operand(first).upper()
     sign = _next(tokens)
     value = _operand(_next(tokens))
-    if sign not in ("=", "!=", "@>", *_ORDER):
+    if sign not in _SIGNS:
         raise ExpressionError(f"unexpected {sign}")
     return _comparison(name, sign, value)
 
