@@ -37,6 +37,7 @@ def users(front_end, monkeypatch, run):
     monkeypatch.setenv("ONE_XMLRPC", front_end.endpoint)
     start, end = USERS.index("<USER>"), USERS.index("<QUOTAS>")
     front_end.answers |= {
+        "one.system.config": "<OPENNEBULA_CONFIGURATION/>",
         "one.userpool.info": USERS,
         "one.user.info": USERS[start:end],
         "one.grouppool.info": GROUPS,
