@@ -209,3 +209,19 @@ async def test_a_refusal_does_not_reveal_the_objects_name(trail):
     assert "hidden" not in json.dumps(await trail.read(who=ANN))
     assert await trail.read(-1, "document:hidden", who=ANN) == []
     assert len(await trail.read(-1, "document:hidden")) == 2
+
+
+@pytest.mark.parametrize(
+    ("driver", "old", "new"),
+    [
+        ("ldap", "uid=ann,dc=org", "CN=Eve%20E,OU=staff,O=x"),
+        ("oidc", "https://example.org/realm#1", "https://example.org/realm#2"),
+    ],
+)
+async def test_a_link_is_recorded_but_no_password_or_hash(trail, driver, old, new):
+    for password in ("", "hush", "hush=1,a#b"):
+        change = await change_by(trail, "user.chauth", 2, driver, password)
+        assert "identity" not in change.get("values", {})
+    assert (await change_by(trail, "user.passwd", 2, old))["values"] == {"identity": {"new": old}}
+    change = await change_by(trail, "user.chauth", 2, driver, new)
+    assert change["values"] == {"identity": {"old": old, "new": new}}

@@ -7,6 +7,7 @@ object's facts come from its own row (``OF_OBJECTS``), and from rows of other ta
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cache, lru_cache
@@ -18,8 +19,8 @@ from oned.model.access.acl import ObjectType, Rule
 from oned.model.accounts import denials, passwords, quotas, second_factors, vlans
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import User
-from oned.model.audit.template_facts import Facts, Secret, mappings, of_template
+from oned.model.accounts.users import LDAP_DRIVER, OIDC_DRIVER, User
+from oned.model.audit.template_facts import FULL_DN, Facts, Secret, mappings, of_template
 from oned.model.calls.call import Call
 from oned.model.pools import differences, xml
 from oned.model.pools.objects import MODELS, Kind, PoolObject
@@ -41,6 +42,8 @@ _DEFAULT_QUOTAS = {
     quotas.GROUPS.defaults: "default_group_quota",
 }
 _CACHED_LENGTH_MAX = 8192
+_IDENTITIES = {LDAP_DRIVER: FULL_DN, OIDC_DRIVER: re.compile(r"https?://[^#@/]++[^#]*+#.+")}
+"""The form of a PASSWORD that names a person, by driver. Any other may be a password or a hash."""
 
 
 class Account(NamedTuple):
@@ -98,6 +101,12 @@ def _secret_paths(call: Call, holder: PoolObject) -> tuple[str, ...]:
     return TOKEN_PASSWORD, *listed, *ALWAYS_ENCRYPTED.get(prefix, ())
 
 
+def _identity(user: User) -> str | None:
+    """Return the DN, or the issuer and subject, that an account is linked to; otherwise None."""
+    form = _IDENTITIES.get(user.driver)
+    return user.password if form and form.fullmatch(user.password) else None
+
+
 def _of_user(call: Call, row: Row) -> Facts:
     user = User.parse(str(row[2]))
     secrets = {
@@ -113,6 +122,7 @@ def _of_user(call: Call, row: Row) -> Facts:
         "enabled": user.enabled,
         "suspended": user.is_suspended or None,
         "driver": user.driver,
+        "identity": _identity(user),
         "second_factor": second_factors.has_one(user),
         **{name: Secret(value) for name, value in secrets.items() if value},
         **of_template(user.template, _secret_paths(call, user)),
