@@ -147,7 +147,10 @@ SYSTEM = (
             "tests/oned/federation/test_scopes.py::test_no_local_method_writes_a_shared_row",
             "tests/oned/fitness/test_hosts.py",
             *_files("tests/oned/importing", "imported_lvm imported_disks import_findings"),
-            *_files("tests/oned/importing", "imported_objects old_settings lost_effects"),
+            *_files(
+                "tests/oned/importing",
+                "imported_devices imported_objects old_settings lost_effects",
+            ),
             *_files("tests/oned/node", "own_writes snapshot_streams peer_calls"),
             "tests/oned/node/test_replaced_server_returns.py",
             *_files("tests/releases", "public_names released zone_config"),

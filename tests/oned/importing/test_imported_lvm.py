@@ -105,6 +105,10 @@ def test_a_persistent_file_is_fetched_and_keeps_its_format(imported):
     assert zone.findings("note") == [
         "DATASTORE 100 (images): Of BRIDGE_LIST, only node1 keeps the images.",
         "DATASTORE 100 (images): node1 will fetch its images from the old front-end.",
+        (
+            "VM 0 (it): DISK 0 gets FORMAT = raw, TM_MAD = fs_lvm_ssh instead of FORMAT = qcow2,"
+            " TM_MAD = fs_lvm."
+        ),
     ]
     assert activated(zone)["image-0"]["image"]["host"] == "node1"
     next_boot(zone)

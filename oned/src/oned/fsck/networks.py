@@ -55,7 +55,7 @@ def check(content: Content) -> Iterator[Finding]:
             _CLOSED, [(oid,) for oid, it in networks.items() if _is_closed(it)]
         )
     yield from _check_ports(content)
-    for table in ("network_versions", "network_sweeps"):
+    for table in ("network_versions", "network_sweeps", "network_first_links"):
         yield from content.orphans(table, "network_id", NETWORK)
 
 

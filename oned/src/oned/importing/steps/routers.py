@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from oned.importing import bodies
 from oned.importing.bodies import Element
+from oned.importing.steps import vm_devices
 from oned.importing.steps.leases import Leases
 from oned.importing.workspace import Workspace
 from oned.model.common import checks
@@ -33,7 +34,10 @@ def read(space: Workspace, leases: Leases) -> None:
 
         It becomes read-only if one of its networks is.
         """
-        nics = [_floating(router, dict(nic), leases) for nic in router.nics]
+        nics = [
+            _floating(router, vm_devices.derive_router_nic(space, router, nic), leases)
+            for nic in router.nics
+        ]
         bodies.replace(router.template, "NIC", nics)
         for nic in nics:
             space.depends(router, space.held(Network).get(int(nic["NETWORK_ID"])))

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from oned.agent.protocol import tpm_setup
 from oned.importing import bodies, fast_templates
-from oned.importing.steps import history, placements, schedules, vm_attributes
+from oned.importing.steps import history, placements, schedules, vm_attributes, vm_devices
 from oned.importing.steps.backups import Backups
 from oned.importing.steps.leases import Leases
 from oned.importing.steps.vm_references import References
@@ -24,9 +24,10 @@ from oned.resources.images import Image
 from oned.resources.vms.adoption import imported
 from oned.resources.vms.backups import settings as backup_settings
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.machine import firmware
+from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files
+from oned.template import Vector
 
 _STEADY = (
     *(State.PENDING, State.HOLD, State.RUNNING, State.UNKNOWN, State.POWEROFF, State.SUSPENDED),
@@ -36,6 +37,7 @@ _STATES = {each.value: each for each in State}
 _LIBVIRT = ".".join(map(str, tpm_setup.LIBVIRT_MIN))
 _TPM_PROBLEM = f"Its swtpm needs libvirt {_LIBVIRT}, and rules where AppArmor confines it"
 _TPM_ACTION = f"On Ubuntu, the TPM does not start without them. {tpm_setup.ALLOW}"
+_SPICE_PROBLEM = "Its next boot has sound and USB redirection only if SPICE_OPTIONS is set"
 _CHANGE = (
     "In OpenNebula, detach the device that has it, or change it with 'onevm updateconf'. If that"
     " cannot, use 'onedb update-body vm'."
@@ -91,19 +93,24 @@ class VmConverter:
             if is_done := vm.state == State.DONE.value[0]:
                 vm.sched_actions = set()
             else:
-                self._check(space, vm)
+                disks = self._check(space, vm)
             yield
             history.convert(space, draft, vm, rows.history)
             yield
             if not is_done:
                 self._book_resources(space, draft, vm, uses)
             yield
+            if not (is_done or vm.read_only):
+                vm_devices.derive_nics(space, vm)
+                vm_devices.check_disks(space, vm, disks)
+            yield
             space.store(vm, draft)
 
-    def _check(self, space: Workspace, vm: Vm) -> None:
+    def _check(self, space: Workspace, vm: Vm) -> list[Vector]:
         """Normalize the state and attributes of a VM that is not DONE, and report its problems.
 
-        Raise ``ValueError`` if its state needs a history record, and it has none.
+        Return its DISKs as they were before missing and outdated items were set. Raise
+        ``ValueError`` if its state needs a history record, and it has none.
         """
         _check_state(space, vm)
         state = vm.lifecycle_state
@@ -120,13 +127,17 @@ class VmConverter:
                 space.note(vm, fault.text, "The VM works without it.")
         for problem in vm_attributes.template_faults(vm.template, vectors=False):
             space.note(vm, f"In its USER_TEMPLATE, {problem}", "It is kept, but has no effect.")
+        disks = vm.spec.vectors("DISK")
         imported.update(vm, space.view)
         for problem, action in imported.obstacles(vm, space.view):
             space.unsupported(vm, problem, action)
+        if vm.record and hardware.section(vm, "GRAPHICS").get("TYPE") == "SPICE":
+            space.note(vm, _SPICE_PROBLEM, "Copy it from vmm_exec_kvm.conf to the zone's template.")
         if firmware.tpm_model(vm):
             space.note(vm, _TPM_PROBLEM, _TPM_ACTION)
         for problem in () if vm.read_only else backup_settings.fall_back(vm):
             space.note(vm, problem, "Check that its backup datastore has room for full backups.")
+        return disks
 
     def _book_resources(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         """Record the images, leases, groups, host, scheduled actions and quota that a VM uses.

@@ -15,30 +15,28 @@ from oned.importing import bodies
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.networks import attributes as network_attributes
+from oned.resources.networks import drivers
 from oned.resources.vms import attributes
 from oned.resources.vms.definition import spellings
 from oned.resources.vms.model import Vm
+from oned.resources.vms.network import security
 from oned.template import Attribute, Template
 from oned.template.schema import Schema
-from oned.template.types import bare
+from oned.template.types import TEXT, bare
 
-_OF_NETWORKS = frozenset({*network_attributes.NETWORK.fields, *network_attributes.RANGE.fields}) - {
-    "EXTERNAL"
-}
-_OWN_OF_NICS = frozenset({"IP", "MAC", *network_attributes.GUEST})
-_RESOLVED = {
-    **dict.fromkeys(("NIC", "NIC_ALIAS", "NIC_DEFAULT"), _OF_NETWORKS | _OWN_OF_NICS),
-    "PCI": _OF_NETWORKS | _OWN_OF_NICS | {"VM_BUS"},
+_GENERATED = {
+    "PCI": frozenset({"VM_BUS"}),
     "OS": frozenset({"UUID", "KERNEL", "INITRD"}),
     "GRAPHICS": frozenset({"PORT"}),
     "NUMA_NODE": frozenset({"MEMORY"}),
     "DISK": frozenset({"SIZE"}),
 }
-"""Items that are checked with the network or not at all, because the old daemon has set them."""
-_CHECKED = {
-    name: frozenset(schema.fields).difference(_RESOLVED.get(name, ()))
-    for name, schema in attributes.VECTORS.items()
-}
+"""Items that the old daemon has set, in a form that a template may not have."""
+_NICS = ("NIC", "NIC_ALIAS", "PCI")
+_LINK = Schema({**drivers.INHERITED, "VN_MAD": TEXT, "FILTER": security.FILTER_NAME})
+"""The types of the items that a connected NIC has in effect, although no template may set them."""
+_DISPENSABLE = {*network_attributes.LINK.fields} - {"EXTERNAL", *drivers.IDS, *drivers.VLAN_LISTS}
+"""A fault in one of these items of a NIC is only reported: the NIC stays in its VLAN."""
 _DUMMY = ("dummy", "dummy_format")
 _SINGLES = Schema(attributes.SINGLES)
 
@@ -61,7 +59,10 @@ def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
     respelt = list[Attribute]()
     for name in spec.names():
         if name in attributes.VECTORS:
-            changes = [(vector, _changes(name, vector, faults)) for vector in spec.vectors(name)]
+            changes = [
+                (vector, _changes(name, _requested(name, vector, faults), faults))
+                for vector in spec.vectors(name)
+            ]
             if name != "CONTEXT" and any(changed for _, changed in changes):
                 respelt += spec.attributes(name)
                 canonical = [_applied(*change) for change in changes]
@@ -97,6 +98,45 @@ def template_faults(template: Template, *, vectors: bool = True) -> Iterator[str
             yield fault.text
 
 
+def request_faults(name: str, vector: Mapping[str, str]) -> Iterator[tuple[str, Fault]]:
+    """Yield (key, fault) for each faulty item of a vector ``name`` in a request for new VMs."""
+    for key in _declared(name, vector):
+        if fault := _check_item(name, key, vector[key])[1]:
+            yield key, fault
+
+
+def _declared(name: str, vector: Mapping[str, str]) -> list[str]:
+    """Return the sorted keys of a vector ``name`` that have a type, and are not generated."""
+    keys = attributes.VECTORS[name].fields.keys() & vector.keys()
+    return sorted(keys.difference(_GENERATED.get(name, ())))
+
+
+def _requested(name: str, vector: Mapping[str, str], faults: list[Fault]) -> Mapping[str, str]:
+    """Return a vector without the link settings of a connected NIC, such as VLAN_ID.
+
+    Those are validated as a network's are, and their faults are appended to ``faults``.
+    """
+    if name not in _NICS or "AR_ID" not in vector:
+        return vector
+    faults.extend(
+        _weighed(name, key, fault)
+        for key in sorted(_LINK.fields.keys() & vector.keys())
+        if (fault := _link_fault(name, key, vector[key]))
+    )
+    return {key: text for key, text in vector.items() if key not in _LINK.fields or not text}
+
+
+@lru_cache(maxsize=4096)
+def _link_fault(name: str, key: str, text: str) -> Fault | None:
+    """Return the fault of one link setting in the connected NIC, alias or PCI NIC ``name``."""
+    return _fault(_LINK, {key: text}, f"{name}: ")
+
+
+def _weighed(name: str, key: str, fault: Fault) -> Fault:
+    """Return ``fault``, as a mere warning if it concerns a dispensable item of a NIC."""
+    return fault._replace(is_refused=False) if name in _NICS and key in _DISPENSABLE else fault
+
+
 def _changes(name: str, vector: Mapping[str, str], faults: list[Fault]) -> dict[str, str]:
     """Validate the items of a vector called ``name``, such as DISK, and append their faults to
     ``faults``.
@@ -105,10 +145,10 @@ def _changes(name: str, vector: Mapping[str, str], faults: list[Fault]) -> dict[
     Unknown items, and those that OpenNebula has set itself, are skipped.
     """
     changes = {}
-    for key in sorted(_CHECKED[name].intersection(vector)):
+    for key in _declared(name, vector):
         text, fault = _check_item(name, key, original := vector[key])
         if fault:
-            faults.append(fault)
+            faults.append(_weighed(name, key, fault))
         if text != original or not text:
             changes[key] = text
     return changes

@@ -11,7 +11,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.importing import bodies
 from oned.importing.steps import routers
 from oned.importing.steps.leases import Leases
@@ -21,7 +20,7 @@ from oned.model.calls.draft import Draft
 from oned.model.common import checks
 from oned.resources.datastores import Datastore, backends
 from oned.resources.images import Image
-from oned.resources.networks import filtering, links
+from oned.resources.networks import filtering
 from oned.resources.networks.drivers import DRIVERS
 from oned.resources.networks.model import Network
 from oned.resources.networks.router_ports import PORTS
@@ -32,7 +31,7 @@ from oned.resources.vmgroups.model import MEMBERS, NOWHERE, VmGroup
 from oned.resources.vms.lifecycle import group_membership
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_links, nics
+from oned.resources.vms.network import nics
 from oned.resources.vms.storage import file_images
 
 _CONTEXT_FILE = re.compile(r"(\S+):'([^']*)'")
@@ -58,7 +57,6 @@ class References:
         self._router(vm)
         self._nics(vm, leases)
         self._security_groups(vm)
-        self._own_limits(vm)
         self._vm_group(vm)
 
     def _use(self, vm: Vm, image: Image) -> None:
@@ -169,25 +167,6 @@ class References:
                 self._space.note(vm, f"Its security group {gone[0]} does not exist, and is removed")
                 nic[filtering.GROUPS] = ",".join(map(str, sorted(named & known.keys())))
                 bodies.replace(vm.spec, "NIC", vm_nics)
-
-    def _own_limits(self, vm: Vm) -> None:
-        """Mark each NIC's bandwidth limits that differ from its network's as the NIC's own.
-
-        A later update of the network then does not overwrite them. A read-only VM is skipped.
-        """
-        vm_nics = [dict(each) for each in vm.spec.vectors("NIC")]
-        for nic in (
-            candidate
-            for candidate in vm_nics
-            if not (vm.read_only or candidate.keys().isdisjoint(BANDWIDTH_LIMITS))
-        ):
-            if network := self._space.held(Network).get(int(nic.get("NETWORK_ID", -1))):
-                link = links.of(network, int(nic["AR_ID"]))
-                if keys := [
-                    key for key in BANDWIDTH_LIMITS if nic.get(key) not in (None, link.get(key))
-                ]:
-                    nic.update(nic_links.own_limits(nic, keys))
-                    bodies.replace(vm.spec, "NIC", vm_nics)
 
     def _vm_group(self, vm: Vm) -> None:
         """Add the row that makes the VM a member of its VM group, if that group exists."""

@@ -13,6 +13,7 @@ NIC: driver, bridge, VLAN and so on. A *tenant* is a user outside group oneadmin
 - ``links``, ``drivers``, ``vlan_ids``, ``filtering``, ``bandwidth``: validate and complete links.
 - ``overlaps``, ``bridges``: keep tenants out of each other's addresses.
 - ``updates``: tracks which VMs lack a network's latest settings.
+- ``first_links``: records an imported network's settings before its first update.
 """
 
 from oned.resources.networks.methods import RESOURCE, register

@@ -24,10 +24,12 @@ from oned.resources.networks import (
     bridges,
     drivers,
     filtering,
+    first_links,
     updates,
     vlan_ids,
 )
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OVS_FILTERING
+from oned.resources.networks.first_links import WHOLE
 from oned.resources.networks.model import Network, check_size
 from oned.template import Template, warnings
 from oned.template.schema import InvalidAttribute
@@ -38,9 +40,6 @@ FIXED = ("VN_MAD", "BRIDGE", "BRIDGE_TYPE")
 """A NIC keeps these when its network changes."""
 LIVE = ("PHYDEV", *(it for it in drivers.INHERITED if it not in (*FIXED, *BANDWIDTH_LIMITS)))
 """These follow the network, as the bandwidth limits do."""
-
-_WHOLE = -1
-"""Stands for the network itself among the IDs of its address ranges."""
 
 
 def of(network: Network, range_id: int) -> dict[str, str]:
@@ -85,7 +84,7 @@ def by_range(network: Network) -> dict[int, dict[str, str]]:
     """Return each address range's link by its ID, and the network's own under -1."""
     whole = _of_network(network)
     links = {it.id: _overridden(network, whole, it.id, it.attributes) for it in network.ranges}
-    return {_WHOLE: whole, **links}
+    return {WHOLE: whole, **links}
 
 
 def inherit(reservation: Network, parent: Network) -> None:
@@ -168,7 +167,7 @@ def _set_filtering(
     ``preset``, the administrator's network template, or without one the default.
     """
     template = network.template
-    usual = before[_WHOLE].get(OVS_FILTERING, "") if before else ""
+    usual = before[WHOLE].get(OVS_FILTERING, "") if before else ""
     if not usual and call.has(Level.SAFEGUARDS):
         links = by_range(network).values()
         is_new = not any(map(filtering.is_on_switch, before.values()))
@@ -323,4 +322,5 @@ def _update_vms(
             break
     keys = (*LIVE, *BANDWIDTH_LIMITS)
     if any(old.get(key) != new.get(key) for old, new in pairs for key in keys):
+        first_links.record(draft, network, before)
         updates.begin(draft, network)

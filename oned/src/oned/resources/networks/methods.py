@@ -25,6 +25,7 @@ from oned.resources.networks import (
     attributes,
     definitions,
     filtering,
+    first_links,
     links,
     overlaps,
     reservations,
@@ -88,6 +89,7 @@ def _cascade(draft: Draft, network: Network) -> None:
     clusters.leave_all(draft, network)
     vlan_ids.release(draft, network)
     updates.forget(draft, network)
+    first_links.forget(draft, network.oid)
     for address_range in network.ranges:
         LeaseEditor.of(draft, network.oid, address_range).clear()
         reservations.give_back(draft, network, address_range)

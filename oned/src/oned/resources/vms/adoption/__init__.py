@@ -4,6 +4,7 @@ This is called *adopting* the VM. Some facts follow from the database, and other
 host, which inspects its disks and its libvirt domain. Begin with ``imported``.
 
 imported           finds obstacles to an adoption, and adds the missing attributes
+imported_devices   keeps the settings of disks and NICs that the next boot would lose
 imported_disks     interprets and updates one DISK
 imported_hardware  copies the virtual hardware from the domain's XML into the VM
 """

@@ -20,7 +20,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore, backends
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
-from oned.resources.vms.adoption import imported_disks, imported_hardware
+from oned.resources.vms.adoption import imported_devices, imported_disks, imported_hardware
 from oned.resources.vms.domain import cpu
 from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.model import Vm
@@ -201,4 +201,7 @@ def apply(draft: Draft, vm: Vm, found: Findings) -> None:
             records.set_tree(draft, vm, disk_id, replace(tree, next_id=reserved + 1))
     cluster = Cluster.load(draft.call.reader, vm.current_history.cid)  # A stored VM's may be gone.
     has_evc = cluster is not None and bool(cpu.cluster_model(cluster, vm))
-    imported_hardware.keep(vm, "".join(found["definition"]), keeps_cpu=not has_evc)
+    definition = "".join(found["definition"])
+    imported_hardware.keep(vm, definition, keeps_cpu=not has_evc)
+    if (former := imported_hardware.parse(definition)) is not None:
+        imported_devices.keep(draft, vm, former)

@@ -34,8 +34,20 @@ _SWITCHES = {
     "LOCALTIME": "clock[@offset='localtime']",
     "GUEST_AGENT": "devices/channel/target[@name='org.qemu.guest_agent.0']",
 }
+_COUNTS = {
+    "IOTHREADS": "iothreads",
+    "VIRTIO_SCSI_QUEUES": "devices/controller[@type='scsi']/driver/@queues",
+}
 _POLICIES = {"require": "", "force": "", "disable": "-", "forbid": "-"}
 _NUMBER_MAX = 99
+
+
+def parse(definition: str) -> Node | None:
+    """Parse a domain's XML, or return None if it is malformed or empty."""
+    try:
+        return etree.fromstring(definition.encode(), _PARSER)
+    except etree.XMLSyntaxError:
+        return None
 
 
 def keep(vm: Vm, definition: str, *, keeps_cpu: bool = True) -> None:
@@ -44,9 +56,7 @@ def keep(vm: Vm, definition: str, *, keeps_cpu: bool = True) -> None:
     That covers the UUID, machine, firmware, features, NIC models and bus addresses, and with
     ``keeps_cpu`` the CPU model. Malformed XML changes nothing.
     """
-    try:
-        domain = etree.fromstring(definition.encode(), _PARSER)
-    except etree.XMLSyntaxError:
+    if (domain := parse(definition)) is None:
         return
     with suppress(ValueError):
         hardware.set_item(vm, "OS", "UUID", str(UUID(domain.findtext("uuid", ""))))
@@ -85,9 +95,11 @@ def _defaults(domain: Node) -> dict[str, dict[str, str]]:
     features = {
         key: BOOLEAN.format(domain.find(path) is not None) for key, path in _SWITCHES.items()
     }
+    features |= checks.given({key: _value(domain, path) for key, path in _COUNTS.items()})
     # On pc, a new video device would take the slot of the first NIC.
     has_video = bool(family or domain.xpath("devices/video | devices/graphics"))
-    video = {} if has_video else {"TYPE": "none"}
+    model = _value(domain, "devices/video/model/@type") if has_video else "none"
+    video = checks.given({"TYPE": model})
     return {"OS": checks.given(system), "FEATURES": features, "VIDEO": video}
 
 

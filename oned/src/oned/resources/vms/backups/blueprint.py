@@ -281,7 +281,7 @@ def _interfaces(
         if "NETWORK_ID" in nic:
             groups, lacking = nic_requests.groups(draft.call, at, nic)
             items |= groups
-            notes += lacking
+            notes += lacking + nic_requests.link_warnings(draft.call, at, nic)
         yield "NIC", items
     for alias in vm.spec.vectors("NIC_ALIAS"):
         items = checks.given(request(alias), without=(*filtering.FIELDS, INHERITED))

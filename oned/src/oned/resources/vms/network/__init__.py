@@ -7,6 +7,7 @@ nics          completes the NICs of a template, and takes their leases
 nic_links     bridge, VLAN and bandwidth settings
 security      security groups and spoofing filters
 closed_nics   reports NICs whose firewall rules do not fit on their host
+own_links     the settings in which an imported NIC overrides its network
 routers       the NICs of virtual routers
 nic_requests  turns a VM's NIC back into a template's
 """

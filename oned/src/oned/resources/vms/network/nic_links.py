@@ -17,15 +17,17 @@ from oned.model.common import checks
 from oned.resources.networks import bandwidth, drivers, links, updates
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS, OVS_FILTERING
 from oned.resources.networks.model import Network
+from oned.resources.vms.network import own_links
+from oned.resources.vms.network.own_links import OWN_LINK
 from oned.template import types
 
 Items = Mapping[str, str]
 
-VERSION = "NETWORK_VERSION"
+VERSION = own_links.VERSION
 OWN_LIMITS = "OWN_LIMITS"
 """The directions in which a NIC has bandwidth limits of its own, which updates leave alone."""
 
-DERIVED = (*links.FIXED, *links.LIVE, VERSION, OWN_LIMITS)
+DERIVED = (*links.FIXED, *links.LIVE, VERSION, OWN_LIMITS, OWN_LINK)
 """Never taken from a VM's template: the right to use one network opens no other link."""
 
 _NAME_MAX = 15
@@ -88,23 +90,37 @@ def _current(call: Call, network: Network, nic: Items) -> dict[str, str]:
 def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[str, str]:
     """Return a copy of a NIC, alias or PCI NIC, updated with the network's current link settings.
 
-    ``defaults`` is the VM's NIC_DEFAULT. The NIC keeps its bridge and its own bandwidth limits. If
-    the network now has another bridge, only limits and Open vSwitch filtering are updated. A PCI
-    NIC gets only VLAN_ID, and a NIC whose address range is gone is copied unchanged.
+    ``defaults`` is the VM's NIC_DEFAULT. See ``relinked`` for the settings that the NIC keeps. A
+    NIC whose address range is gone is copied unchanged.
     """
     if not network.find_range(int(nic["AR_ID"])):
         return dict(nic)
     link = _current(call, network, nic)
+    return relinked(nic, link, defaults, own_links.kept(call, nic, link))
+
+
+def relinked(nic: Items, link: Items, defaults: Items, own: Collection[str]) -> dict[str, str]:
+    """Return a copy of a NIC, alias or PCI NIC with the settings of ``link``, except for ``own``.
+
+    ``defaults`` is the VM's NIC_DEFAULT. The NIC also keeps its bridge and its own bandwidth
+    limits. If ``link`` has another bridge, only limits and Open vSwitch filtering are updated. A
+    PCI NIC gets only VLAN_ID.
+    """
     if "PCI_ID" in nic:
-        return checks.given({**nic, "VLAN_ID": link.get("VLAN_ID", "")})
+        if "VLAN_ID" in own or nic.get("VLAN_ID") == link.get("VLAN_ID"):
+            return dict(nic)
+        # With a version, the inherited ID is not taken for an imported NIC's own.
+        keys = ("VLAN_ID", VERSION) if own_links.has_imported_form(nic) else ("VLAN_ID",)
+        return checks.given({**nic, **{key: link.get(key, "") for key in keys}})
     own_directions = nic.get(OWN_LIMITS, "")
     limits = _limits(link, defaults)
     items = dict(nic) | {
         key: value for key, value in limits.items() if _direction(key) not in own_directions
     }
     items[OVS_FILTERING] = link.get(OVS_FILTERING, "")
-    if link["BRIDGE"] == nic["BRIDGE"]:
-        items |= {key: link.get(key, "") for key in (*links.LIVE, VERSION)}
+    if link["BRIDGE"] == nic.get("BRIDGE"):
+        items |= {key: link.get(key, "") for key in (*links.LIVE, VERSION) if key not in own}
+        items[OWN_LINK] = " ".join(own)
     return checks.given(items)
 
 
@@ -116,6 +132,8 @@ def link(nic: Items) -> Link | None:
     version = types.Integer().read(nic.get(VERSION, ""), 0)
     if not (driver.ids or "PHYDEV" in nic or version or mtu > ETHERNET_MTU):
         return None
+    if version and driver.uplink and "MTU" in nic.get(OWN_LINK, "").split():
+        version -= 1  # Hosts prefer newer links, so its neighbours keep the network's MTU.
     options = OPTIONS.read(nic.get("OVS_BRIDGE_CONF", ""), dict[str, str]())
     return Link(
         network=nic["NETWORK_ID"],

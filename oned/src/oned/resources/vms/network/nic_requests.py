@@ -23,7 +23,7 @@ from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_links, nics
+from oned.resources.vms.network import nic_links, nics, own_links
 from oned.template.types import Integer
 
 Items = Mapping[str, str]
@@ -93,6 +93,13 @@ def groups(call: Call, number: int, nic: Items) -> tuple[dict[str, str], list[st
         f"NIC {number} lacks security group {group_id}: it was deleted, or you may not use it."
         for group_id in sorted(wanted - usable)
     ]
+
+
+def link_warnings(call: Call, number: int, nic: Items) -> list[str]:
+    """Return a warning if the connected NIC ``number`` has link settings that a copy cannot get."""
+    link = _link(Network.load(call.reader, int(nic["NETWORK_ID"])), nic)
+    keys = own_links.differing(nic, link) if link else []
+    return [f"NIC {number} gets the {', '.join(keys)} of its network, not its own."] if keys else []
 
 
 def _link(network: Network | None, nic: Items) -> Items:

@@ -25,6 +25,8 @@ from oned.template import types
 
 Items = Mapping[str, str]
 
+FILTER_NAME = types.Pattern(r"[\w.:-]{1,128}", "the name of a network filter of libvirt")
+
 
 def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
     """Return a copy of a leased NIC with its network's security groups and spoofing filters added.
@@ -118,15 +120,32 @@ def ports(vm: Vm) -> str:
     return json.dumps(by_tap, separators=(",", ":")) if by_tap else ""
 
 
+def libvirt_filter(nic: Items) -> str:
+    """Return the name of libvirt's network filter for a NIC, or "" if none applies.
+
+    Only imported NICs have a FILTER. As in OpenNebula, it needs an IP and a Linux bridge.
+    """
+    name = nic.get("FILTER", "")
+    if not name or types.is_off(name) or "IP" not in nic or filtering.is_on_switch(nic):
+        return ""
+    return FILTER_NAME.read(name, "")
+
+
+def shares_segment(alias: Items, nic: Items) -> bool:
+    """Return True if an alias has the bridge of ``nic``, and on Open vSwitch also its VLAN.
+
+    A lease on another bridge or VLAN gives no right to the same address on this one.
+    """
+    place = ("BRIDGE", "VLAN_ID") if filtering.is_on_switch(nic) else ("BRIDGE",)
+    return all(alias.get(key) == nic.get(key) for key in place)
+
+
 def _port(vm: Vm, nic: Items) -> Port:
     """Return a NIC's filter for its host: bridge, security groups, and allowed source addresses."""
-    # A lease on another bridge or VLAN gives no right to the same address on this one.
-    place = ("BRIDGE", "VLAN_ID") if filtering.is_on_switch(nic) else ("BRIDGE",)
     aliases = [
         alias
         for alias in vm.spec.vectors("NIC_ALIAS")
-        if alias["PARENT_ID"] == nic["NIC_ID"]
-        and all(alias.get(key) == nic.get(key) for key in place)
+        if alias["PARENT_ID"] == nic["NIC_ID"] and shares_segment(alias, nic)
     ]
 
     def own(*keys: str) -> Iterator[str]:

@@ -1,0 +1,171 @@
+"""Compares imported NICs and disks with those that OneZone would derive, and reports differences.
+
+A *link* is the bridge, VLAN and bandwidth settings that NICs get from an address range. A NIC's
+*own* settings are those in which it overrides its link.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from oned.config.restricted import BANDWIDTH_LIMITS
+from oned.importing import bodies
+from oned.importing.steps import vm_attributes
+from oned.importing.workspace import NO_ACTION, Workspace
+from oned.model.calls.failures import Failure
+from oned.model.common import checks
+from oned.resources.networks import filtering, links
+from oned.resources.networks.model import Network
+from oned.resources.vm_sets.vrouters.model import VirtualRouter
+from oned.resources.vms import domain
+from oned.resources.vms.adoption import imported
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nic_links, own_links, security
+
+Items = Mapping[str, str]
+_Notes = Iterator[tuple[str, str]]
+
+_MARKS = (nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK)
+"""In OpenNebula, any user could write these items."""
+_NEW_NETWORK = (
+    "If it needs other settings than its network's, attach it to a network that has them."
+)
+_NOT_COPIED = "A new NIC or a copy of the VM gets only the network's settings."
+
+
+def derive_nics(space: Workspace, vm: Vm) -> None:
+    """Mark the own bandwidth limits of a VM's NICs, aliases and PCI NICs, and report each setting
+    that differs from its network's.
+    """
+    for name in ("NIC", "NIC_ALIAS", "PCI"):
+        stored = [dict(device) for device in vm.spec.vectors(name)]
+        devices = [{key: nic[key] for key in nic if key not in _MARKS} for nic in stored]
+        for nic in devices:
+            if not (link := _link(space, nic)):
+                continue
+            if limits := _own_limits(nic, link):
+                nic.update(nic_links.own_limits(nic, limits))
+            notes = list(_differences(nic, link, hardware.section(vm, "NIC_DEFAULT")))
+            if name == "NIC":
+                notes += [*_bridge_notes(nic, link), *_filter_notes(vm, nic)]
+            for problem, action in notes:
+                space.note(vm, f"{name} {nic['NIC_ID']} {problem}", action)
+        if devices != stored:
+            bodies.replace(vm.spec, name, devices)
+
+
+def _link(space: Workspace, nic: Items) -> Items:
+    """Return the link of a NIC's address range, or {} if that is missing or unsupported."""
+    if "AR_ID" not in nic or "NETWORK_ID" not in nic:
+        return {}
+    network = space.held(Network).get(int(nic["NETWORK_ID"]))
+    if network is None or network.read_only or not network.find_range(int(nic["AR_ID"])):
+        return {}
+    return links.of(network, int(nic["AR_ID"]))
+
+
+def _own_limits(nic: Items, link: Items) -> list[str]:
+    """Return the bandwidth limits that a NIC sets to another value than its link."""
+    return [key for key in BANDWIDTH_LIMITS if nic.get(key) not in (None, link.get(key))]
+
+
+def _differences(nic: Items, link: Items, defaults: Items) -> _Notes:
+    """Yield (problem, remedy) for the settings that an update of the network keeps or changes.
+
+    The update is simulated with the unchanged ``link``. ``defaults`` is the VM's NIC_DEFAULT.
+    """
+    if own := own_links.differing(nic, link):
+        yield f"keeps its own {_listed(nic, own)} when its network is updated", _NOT_COPIED
+    derived = nic_links.relinked(nic, link, defaults, own)
+    for key in (*links.LIVE, *BANDWIDTH_LIMITS):
+        if nic.get(key) != derived.get(key) and own_links.value(nic, key) != derived.get(key, ""):
+            change = f"has {_listed(nic, [key])}, but {_listed(derived, [key])}"
+            yield f"{change} after the next update of its network", _NEW_NETWORK
+    directions = tuple(nic.get(nic_links.OWN_LIMITS, "").split())
+    inherited = [key for key in BANDWIDTH_LIMITS if key in link and nic.get(key) == link[key]]
+    if frozen := [key for key in inherited if key.startswith(directions)]:
+        problem = f"has its own limit beside {_listed(nic, frozen)}"
+        yield f"{problem}, which no longer follows its network", "Use 'onevm nic-update'."
+
+
+def _bridge_notes(nic: Items, link: Items) -> _Notes:
+    """Yield (problem, remedy) for a NIC's settings that conflict with its driver or its bridge."""
+    if nic["BRIDGE"] != link["BRIDGE"]:
+        problem = f"stays on BRIDGE {nic['BRIDGE']}, while its network has {link['BRIDGE']}"
+        yield f"{problem}, so changes of VLAN, PHYDEV and MTU skip it", "Attach it again."
+    own = own_links.differing(nic, link)
+    if not own and nic_links.OWN_LIMITS not in nic:
+        return
+    valid = checks.given({key: own_links.value(nic, key) for key in (*own, *BANDWIDTH_LIMITS)})
+    try:
+        links.check({**link, **valid})
+    except Failure as failure:
+        yield f"has settings that do not work together: {failure.text}", _NEW_NETWORK
+        return
+    usual = {**link, "NETWORK_ID": nic["NETWORK_ID"]}
+    bridge = nic_links.link(usual)
+    if shared := [key for key in own if nic_links.link(usual | {key: valid[key]}) != bridge]:
+        problem = f"has {_listed(nic, shared)}, but a host uses one value for the whole network"
+        yield problem, _NEW_NETWORK
+
+
+def _filter_notes(vm: Vm, nic: Items) -> _Notes:
+    """Yield (problem, remedy) for a NIC's filters that need attention after the move."""
+    if name := security.libvirt_filter(nic):
+        action = "Every host needs it: see 'virsh nwfilter-list'. New NICs cannot have a FILTER."
+        yield f"keeps FILTER = {name}", action
+    elif nic.get("FILTER"):
+        yield f"has {_listed(nic, ['FILTER'])}, which needs an IP and a Linux bridge", NO_ACTION
+    wanted = [key for key in filtering.FILTERS if checks.is_yes(nic, key)]
+    if wanted and not filtering.is_filtered(nic):
+        problem = f"has {_listed(nic, wanted)}, which driver {filtering.driver_of(nic)} ignores"
+        yield problem, "Use a network that filters traffic."
+    for alias in vm.spec.vectors("NIC_ALIAS") if wanted else ():
+        if alias.get("PARENT_ID") == nic["NIC_ID"] and not security.shares_segment(alias, nic):
+            problem = f"has spoofing filters, which block alias {alias['NIC_ID']}"
+            yield f"{problem} of another BRIDGE or VLAN_ID", "Replace the alias with a NIC."
+
+
+def check_disks(space: Workspace, vm: Vm, originals: Sequence[Items]) -> None:
+    """Report the DISK items that import and adoption change, and those that a boot would refuse.
+
+    ``originals`` are the VM's DISKs before the import completed them.
+    """
+    disks: Sequence[Items] = vm.spec.vectors("DISK")
+    if imported.is_deployed(vm):
+        disks = imported.bound_disks(vm, space.view)
+    for original, disk in zip(originals, disks, strict=True):
+        place = f"DISK {disk['DISK_ID']}"
+        if changed := [key for key, text in original.items() if text != disk.get(key, "")]:
+            change = f"{_listed(disk, changed)} instead of {_listed(original, changed)}"
+            space.note(vm, f"{place} gets {change}")
+        try:
+            domain.check_disk(vm, disk)
+        except Failure as failure:
+            action = "Correct it with 'onedb update-body vm' before its next boot."
+            space.note(vm, f"{place}: {failure.text}", action)
+
+
+def derive_router_nic(space: Workspace, router: VirtualRouter, nic: Items) -> dict[str, str]:
+    """Return a router's NIC as a request for new VMs, and report the items that they cannot get.
+
+    OpenNebula copies link settings from the range of a floating address. Those that a request may
+    not have are removed, since new VMs inherit them from the network.
+    """
+    link = _link(space, nic)
+    place = f"NIC {nic['NIC_ID']}"
+    request = dict(nic)
+    for key, fault in vm_attributes.request_faults("NIC", nic):
+        if key in link and own_links.value(nic, key) == link[key]:
+            del request[key]
+            space.note(router, f"{place} loses {key}, which its VMs get from the network")
+        else:
+            problem = f"New VMs cannot get {_listed(nic, [key])} of {place}. {fault.text}"
+            space.note(router, problem, _NEW_NETWORK)
+    return request
+
+
+def _listed(items: Items, keys: Iterable[str]) -> str:
+    """Return the items ``keys`` as text for a finding, such as "MTU = 1400, no VLAN_ID"."""
+    return ", ".join(f"{key} = {items[key]}" if items.get(key) else f"no {key}" for key in keys)
