@@ -18,10 +18,11 @@ from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Method, Type
 from oned.model.tables import repairs
-from oned.resources.accounts import admin_reset, directory_users, provider_users, suspensions
+from oned.resources.accounts import directory_users, provider_users, suspensions
 from oned.resources.accounts.vdcs.model import Vdc
 from oned.resources.documents import Document
 from oned.resources.zone import audit
+from oned.resources.zone.credentials import admin_reset
 
 NOUNS = ("user", "group", "acl", "vdc", "userquota", "groupquota")
 """All write methods of these are taken from the registry."""
