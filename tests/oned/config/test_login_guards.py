@@ -34,6 +34,7 @@ def test_the_strictest_number_applies(text, read, expected):
     assert read(config) == expected
     assert config.hazards
     assert "the default applies" not in str(config.warnings)
+    assert "the first" not in str(config.warnings)
 
 
 @pytest.mark.parametrize(

@@ -48,6 +48,8 @@ _GUARDS = {
     "OIDC/REQUIRED_CLAIM": _Guard("oidc", "required_claim", "REQ.*CLAIM|CLAIM.*REQ", UNCLEAR_CLAIM),
 }
 LABELS = frozenset(_GUARDS)
+OVERRULED_NOTES = frozenset(repeated_item(*label.split("/")) for label in LABELS if "/" in label)
+"""The parser's warnings that the first of two values counts, which is untrue for these items."""
 
 
 def fail_closed(values: dict[str, Any], attributes: Template, findings: Findings) -> None:

@@ -112,7 +112,8 @@ def parse_config(
     }
     try:
         for note in Template.parse(text).notes:
-            findings.slip(0, note, is_hazard=note in repeated_guards)
+            if note not in login_guards.OVERRULED_NOTES:
+                findings.slip(0, note, is_hazard=note in repeated_guards)
     except TemplateError as error:  # The literal reading has cut something.
         findings.slip(0, str(error).removeprefix("Parse error: "), is_hazard=True)
     reader = _Reader(text, attributes, findings)
