@@ -39,11 +39,12 @@ BOUNDS = (
         PATCH,
         {
             "net/http.py": "_kwargs _max_msg_queue_size _msg_queue_resume_size _messages"
-            " _request_count _upgraded",
+            " _prepare_hook _request_count _upgraded",
             "node/transport/sockets.py": "_data_received_cb",
         },
-        "It has no public way to limit a connection's memory, to answer a half-closed one, or to"
-        " free a closed WebSocket. These names have changed in a patch release.",
+        "It has no public way to limit a connection's memory, to answer a half-closed one, to add"
+        " a header without an Application, or to free a closed WebSocket. These names have changed"
+        " in a patch release.",
     ),
     Bound(
         "oned",
