@@ -11,9 +11,12 @@ from msgspec.structs import replace
 from oned.config.archive import ArchiveSettings
 from oned.controller import activator
 from oned.model import activation, standby
+from oned.model.accounts import protection
 from oned.model.activation import Phase
 from oned.model.audit.records import DECODER, RECORDS, Record
 from oned.model.calls.failures import Failure
+from oned.model.common import sealing
+from oned.model.pools.encryption import AttributeCipher
 from oned.model.standby import Standby
 from oned.model.tables import attributes, counters, levels, recognition, zone_history
 from oned.model.tables.entry import Change
@@ -143,6 +146,20 @@ async def test_promotion(apply, archive, database, typed, *, option, has_handove
     is_promoted = said in ("nothing is lost", "is active")
     assert (activation.phase(database) is Phase.ACTIVE) == is_promoted
     assert standby.has_handover(database) == (has_handover and not is_promoted)
+
+
+@pytest.mark.parametrize("is_protected", [False, True])
+@pytest.mark.parametrize("option", [(), ("--disaster",), ("--force",)])
+async def test_promotion_without_one_key(apply, archive, database, typed, *, option, is_protected):
+    mark = sealing.key_mark(AttributeCipher(b"k" * 32))
+    await apply(attributes.put(*mark), insert(standby.HANDOVER, "primary"))
+    if is_protected:
+        await apply(attributes.put(*protection.ON))
+    code, *output = await typed("onezone", "promote", 0, *option)
+    is_refused = is_protected and not option
+    assert (code != 0) == (activation.phase(database) is Phase.INACTIVE) == is_refused
+    assert "lacks the primary's one_key" in "".join(output)
+    assert ("tokens, second factors" in "".join(output)) == is_protected
 
 
 async def test_no_write_follows_a_handover(archive, server, database, one):

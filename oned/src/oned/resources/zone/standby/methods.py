@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from oned.model import activation, standby
 from oned.model.access.permissions import Right
+from oned.model.accounts import protection
 from oned.model.activation import Copy, Phase
 from oned.model.audit import histories as audit
 from oned.model.calls.call import Call
@@ -126,7 +127,7 @@ def _promote(call: Call, oid: int, mode_name: str) -> str:
     Raises:
         Failure: the mode is unknown, or the zone is not a complete standby. For "planned" and
             "disaster", also if the standby lags or the primary is alive, and for "planned" if the
-            archive shows no handover.
+            archive shows no handover, or the credentials are protected with a missing ``one_key``.
     """
     _own_zone(call, oid)
     try:
@@ -160,6 +161,8 @@ def _promote(call: Call, oid: int, mode_name: str) -> str:
             f"Nothing was changed: {copies.summary(findings.signs)}. Run 'onezone handover {oid}'"
             " on the primary, or stop it. To take its hosts while it runs, use --force"
         )
+    if mode is Mode.PLANNED:
+        _require_key(call)
     draft = Draft(call)
     notes = [_position(call, position), *_key_problems(call)]
     draft.put(attributes.ROWS, replace(position, is_promoted=True, admin=None).row())
@@ -220,6 +223,15 @@ def _require_entries(oid: int, mode: Mode, archive: ArchiveState, *, is_complete
         )
 
 
+def _require_key(call: Call) -> None:
+    """Raise ``Failure`` if the credentials are protected, and this server lacks ``one_key``."""
+    if protection.is_on(call.reader) and (problem := next(_key_problems(call), None)):
+        raise action_error(
+            f"Nothing was changed. {problem}. Copy the key to every server of this standby."
+            " If it is lost, use --disaster"
+        )
+
+
 def _drill(call: Call, position: Standby, copy: Copy, archive: ArchiveState) -> str:
     """Return as XML what a promotion after a disaster would find and do. Nothing is changed."""
     findings = original.search(call, copy.endpoints)
@@ -250,7 +262,10 @@ def _position(call: Call, position: Standby) -> str:
 def _key_problems(call: Call) -> Iterator[str]:
     """Yield a message if this server lacks the primary's encryption key, ``one_key``."""
     if not sealing.is_zones_key(call.reader, call.reader.cipher):
-        yield "This server lacks the primary's one_key, so encrypted attributes cannot be used"
+        unusable = "encrypted attributes"
+        if protection.is_on(call.reader):
+            unusable = f"login tokens, second factors, other protected credentials and {unusable}"
+        yield f"This server lacks the primary's one_key, so {unusable} cannot be used"
 
 
 def _precautions(findings: precautions.Findings) -> Iterator[str]:
