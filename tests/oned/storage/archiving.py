@@ -80,11 +80,11 @@ class Server:
         world.stores.append(self.store)
         self.appender = Appender(self.store.path, world.settings, world.folder())
 
-    def write(self, names, *, term=1, is_stamped=True, also=()):
+    def write(self, names, *, term=1, is_stamped=True, also=(), statements=()):
         """Commit an entry for each letter, also on other servers. Return the last one's time."""
         for name in names:
             stamp = Stamp(self.world.now(), 0) if is_stamped else None
-            data = encode(Change((Statement(INSERT, (name,)),)), stamp)
+            data = encode(Change((Statement(INSERT, (name,)), *statements)), stamp)
             entry = Entry(Index(self.store.state.applied + 1), Term(term), data)
             for server in (self, *also):
                 server.store.write(Write(None, None, (entry,), entry.index, ()))

@@ -7,7 +7,11 @@ import shutil
 import pytest
 
 from oned.config import parse_config
+from oned.constants import CREDENTIAL_MIGRATIONS
 from oned.errors import ConfigError, StorageError
+from oned.model.accounts import protection
+from oned.model.calls.data_migrations import PROGRESS, Progress
+from oned.model.tables import attributes
 from oned.model.tables.entry import Change, Stamp, Statement, decode, encode, stamp_of
 from oned.storage.archive import appending, local_log, replay, timestamps, upkeep
 from oned.storage.archive.catalog import Name
@@ -195,6 +199,27 @@ def test_retention_keeps_every_point_of_its_window_and_no_more(world, zone):
     assert world.names(time_us=world.time_us - 7 * DAY) == "abcde"
     with pytest.raises(StorageError, match="outside"):
         world.names(time_us=times["c"])
+
+
+@pytest.mark.parametrize("fails_over", [False, True])
+def test_protected_credentials_get_one_base_that_outlasts_older_files(world, zone, fails_over):
+    migration = Progress(f"{CREDENTIAL_MIGRATIONS}users", "", 0, 1)
+    zone.write("a", statements=(*attributes.put(*protection.ON), PROGRESS.insert(migration)))
+    zone.lead()
+    assert len(world.files("base")) == 1
+    zone.write("b", statements=(PROGRESS.delete((migration.name,)),))
+    zone.appender.append(world.now())
+    older = world.files("*")
+    leader = zone.copy() if fails_over else zone
+    leader.lead()
+    leader.write("c")
+    leader.lead()
+    leader.copy().lead()
+    assert [base.name.endswith(".protected.bck") for base in world.files("base")] == [False, True]
+    world.time_us += 8 * DAY
+    leader.lead()
+    assert not any(path.exists() for path in older)
+    assert world.names() == "abc"
 
 
 def test_an_ended_history_expires_but_not_by_the_hand_of_a_copy(world, zone):

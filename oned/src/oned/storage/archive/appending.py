@@ -102,6 +102,7 @@ class Appender:
             purged = log.base
             applied = log.applied
             newest = log.point(log.applied)
+            is_protected = log.is_protected()
         assert newest is not None
         # Compare with the end seen in the previous round. A deposed leader is behind the archive,
         # too, but its leadership is never confirmed after that round.
@@ -119,7 +120,7 @@ class Appender:
         elif confirmed_us is not None:  # the archive is new, or the log no longer reaches it
             history.add(self._store(history.name, newest, [], confirmed_us))
         self._drop_outdated(history)
-        return self._progress(self._filled(history), purged)
+        return self._progress(self._filled(history), purged, is_protected=is_protected)
 
     def _listed(self, *, is_forced: bool) -> History:
         """Return the archived files of this database's history, from its newest branch.
@@ -204,11 +205,11 @@ class Appender:
                 self._archive.delete(history.name, segment)
                 run.segments.remove(segment)
 
-    def _progress(self, history: History, purged: int) -> Progress:
+    def _progress(self, history: History, purged: int, *, is_protected: bool) -> Progress:
         """Summarize what ``history`` can restore, and whether more uploads or upkeep are due.
 
-        ``purged`` is the last index deleted from the local log. A recent gap also expires the
-        cached listing.
+        ``purged`` is the last index deleted from the local log, and ``is_protected`` says that the
+        zone's credentials are protected. A recent gap also expires the cached listing.
         """
         now = timestamps.now()
         windows = history.windows
@@ -228,6 +229,8 @@ class Appender:
             gaps=len(gaps),
             gap_us=gap_us,
             has_more=not self._left,
-            needs_upkeep=retention.is_base_due(history, self._settings, now)
+            needs_upkeep=retention.is_base_due(
+                history, self._settings, now, is_protected=is_protected
+            )
             or bool(retention.expired(history, self._settings, now)),
         )

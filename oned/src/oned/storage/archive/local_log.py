@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from oned.errors import StorageError
+from oned.model.accounts import protection
 from oned.model.tables import zone_history
 from oned.model.tables.entry import stamp_of
 from oned.raft.types import Index
@@ -43,6 +44,10 @@ class LocalLog:
         self.name = Name.of(state.zone_uuid, zone_history.read(self.reader))
         self.base = state.base_index
         self.applied = state.applied
+
+    def is_protected(self) -> bool:
+        """Return True if all stored credentials have been converted to their protected form."""
+        return protection.state(self.reader) is protection.State.PROTECTED
 
     def point(self, index: int) -> Point | None:
         """Return an applied entry's index, term and CRC; None if it is purged or not applied.

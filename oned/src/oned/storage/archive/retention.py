@@ -16,15 +16,20 @@ REPLAYED_MAX = 1_000_000
 """After this many entries a base is due early, which bounds the duration of a restore."""
 
 
-def is_base_due(history: History, settings: ArchiveSettings, now_us: int) -> bool:
+def is_base_due(
+    history: History, settings: ArchiveSettings, now_us: int, *, is_protected: bool = False
+) -> bool:
     """Return True if the last run has no base, or its base is too old or too many entries behind.
 
     An idle zone needs no new base. An entry that a wrong clock has dated in the future needs a base
-    after it, because a restore to a time would stop at that entry.
+    after it, because a restore to a time would stop at that entry. If the zone ``is_protected``, it
+    needs a base with protected credentials, so that the files with their former values can expire.
     """
     if not history.runs or not (bases := _dated(run := history.runs[-1], now_us)):
         return True
     base = bases[-1]
+    if is_protected and not base.is_protected:
+        return True
     if is_future(run.until_us, now_us) and any(
         is_future(segment.time_us, now_us) and segment.end.at > base.end.at
         for segment in run.segments

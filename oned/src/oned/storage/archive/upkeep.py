@@ -32,7 +32,9 @@ def keep_up(
     """
     archive = Archive(settings.location, keyring)
     history = archive.history(name)
-    if retention.is_base_due(history, settings, timestamps.now()):
+    with local_log.opened(database) as log:
+        is_protected = log.is_protected()
+    if retention.is_base_due(history, settings, timestamps.now(), is_protected=is_protected):
         path = scratch / "base"
         base = _export(database, name, path)
         if settings.encrypt:
@@ -54,7 +56,7 @@ def keep_up(
 
 
 def _export(database: Path, name: Name, path: Path) -> Base:
-    """Write a snapshot of the database to ``path``, and return its position, time and checksum.
+    """Write a snapshot of the database to ``path``, and return the ``Base`` that describes it.
 
     Raises:
         StorageError: the database was replaced, and no longer has the history ``name``.
@@ -64,4 +66,5 @@ def _export(database: Path, name: Name, path: Path) -> Base:
             raise StorageError("the database has been replaced")
         taken_us = timestamps.now()
         end = log.export(path)
-    return Base(end, taken_us, snapshot.checksum(path))
+        is_protected = log.is_protected()
+    return Base(end, taken_us, snapshot.checksum(path), is_protected)
