@@ -92,7 +92,7 @@ def audit(
     limit: int | None,
     as_text: bool = False,
 ) -> None:
-    """Print who did what, as one line of JSON for each record, oldest first.
+    """Print who did what, as one line of JSON for each record, in stored order.
 
     The group oneadmin sees all records. Other users see their own calls, and those about their
     objects and the groups that they administer. A name also finds deleted users and objects.
