@@ -22,16 +22,18 @@ from typing import IO, Any
 import structlog
 from cryptography import x509
 
+from oned.agent import pem
 from oned.background import Supervisor, until_tick
 from oned.errors import PeerError
 from oned.net import pki
-from oned.net.pki.files import key_pem
+from oned.net.pki.files import check_pair, key_pem
 
 __all__ = [
     "Certificates",
     "Material",
     "Renewable",
     "load_api",
+    "load_chain",
     "load_chain_from_memory",
     "load_issuer",
     "load_peer",
@@ -259,7 +261,7 @@ def load_peer(directory: Path, name: str, zone_uuid: str | None = None) -> Mater
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.check_hostname = False  # the identity is the URI, see oned.net.pki
         context.verify_mode = ssl.CERT_REQUIRED
-        _load_chain(context, certificate_path, key_path)
+        load_chain(context, certificate_path, key_path)
     # Disable session resumption, which would skip the certificate check.
     server.num_tickets = 0
     return _material(server, client, certificate, pki.read_authorities(authority_path))
@@ -281,7 +283,7 @@ def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None
         end = certificate.not_valid_after_utc
         raise PeerError(f"{certificate_path} expired at {end}. {pki.clock_advice()}")
     server = _build_context(ssl.PROTOCOL_TLS_SERVER, None)
-    _load_chain(server, certificate_path, key_path)
+    load_chain(server, certificate_path, key_path)
     client = _build_context(ssl.PROTOCOL_TLS_CLIENT, authority_path)
     # Trust every certificate in the file, even if it is not a root. A new CA may be cross-signed by
     # its predecessor.
@@ -388,19 +390,15 @@ def _build_context(protocol: int, authority_path: Path | None) -> ssl.SSLContext
         except FileNotFoundError as error:
             raise PeerError(f"{authority_path} is missing") from error
         except (OSError, ssl.SSLError) as error:
-            raise PeerError(f"{authority_path} is unusable: {error}") from error
+            raise PeerError(f"{authority_path} {pem.certificate_fault(authority_path)}") from error
     return context
 
 
-def _load_chain(context: ssl.SSLContext, certificate_path: Path, key_path: Path) -> None:
+def load_chain(context: ssl.SSLContext, certificate_path: Path, key_path: Path) -> None:
     """Load a certificate and its unencrypted key into ``context``, or raise ``PeerError``."""
     try:
-        context.load_cert_chain(str(certificate_path), str(key_path), password=_no_password)
-    except (OSError, ssl.SSLError) as error:
+        # Without a password OpenSSL would ask on the terminal, and a daemon would hang there.
+        context.load_cert_chain(str(certificate_path), str(key_path), password="")
+    except OSError as error:
+        check_pair(certificate_path, key_path)
         raise PeerError(f"{certificate_path} and {key_path} are unusable: {error}") from error
-
-
-def _no_password() -> str:
-    """Raise ``PeerError``. OpenSSL calls this when it needs the password of an encrypted key."""
-    # Without a callback OpenSSL would ask on the terminal, and a daemon would hang there.
-    raise PeerError("the private key is encrypted: store it unencrypted with mode 0600")

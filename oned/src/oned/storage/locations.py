@@ -18,6 +18,7 @@ from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import unquote, urlsplit
 
+from oned.agent.trust import client_context
 from oned.errors import StorageError
 from oned.storage.engine import replacing, sync_path, translated
 from oned.storage.web_identity import VARIABLES, WebIdentity, check_region
@@ -352,6 +353,7 @@ class Bucket:
         }
         if given.get("AWS_CA_BUNDLE"):
             try:
+                client_context(given["AWS_CA_BUNDLE"])  # Its error names the file and the cause.
                 client["root_certificate"] = Path(given["AWS_CA_BUNDLE"]).read_bytes()
             except OSError as error:
                 raise StorageError(f"AWS_CA_BUNDLE cannot be read: {error.strerror}") from None

@@ -68,6 +68,7 @@ class WebIdentity:
         context = client_context()
         if bundle := environ.get("AWS_CA_BUNDLE"):
             try:
+                client_context(bundle)  # Its error names the file and the cause.
                 context.load_verify_locations(bundle)
             except OSError as error:
                 raise StorageError(f"AWS_CA_BUNDLE cannot be read: {error.strerror}") from None

@@ -88,7 +88,7 @@ def _trust(store: ObjectStore) -> ssl.SSLContext:
     try:
         context = client_context(cafile=store["authority"] or None)
     except OSError as error:
-        raise Failed(f"Cannot read RESTIC_S3_CACERT {store['authority']}: {error}") from None
+        raise Failed(f"Cannot read RESTIC_S3_CACERT: {error.strerror}") from None
     if not store["verifies"]:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

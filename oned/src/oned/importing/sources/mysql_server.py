@@ -11,6 +11,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 import pymysql
 from pymysql.cursors import SSCursor
 
+from oned.agent.trust import client_context
 from oned.config import DatabaseSettings
 from oned.importing.sources import charsets
 from oned.importing.staging import TABLES, SourceError, Staging
@@ -77,6 +78,8 @@ class Server:
         tls: dict[str, Any] = {"ssl_verify_cert": True, "ssl_verify_identity": True}
         if self.ca and not Path(self.ca).is_file():
             raise SourceError(f"there is no file {self.ca}")
+        if self.ca:
+            client_context(self.ca)  # Unlike PyMySQL's, its error names the file and the cause.
         return pymysql.connect(
             host=self.host,
             port=self.port or PORT,

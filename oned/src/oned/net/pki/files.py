@@ -15,6 +15,7 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from oned.agent import pem
 from oned.errors import PeerError
 
 AUTHORITY_CERTIFICATE = "ca.crt"
@@ -34,7 +35,7 @@ def load_certificates(path: Path) -> tuple[x509.Certificate, ...]:
     except OSError as error:
         raise PeerError(f"{path} cannot be read: {error.strerror}") from error
     except ValueError as error:
-        raise PeerError(f"{path} holds no PEM certificate") from error
+        raise PeerError(f"{path} {pem.certificate_fault(path)}") from error
 
 
 def load_certificate(path: Path) -> x509.Certificate:
@@ -51,10 +52,23 @@ def load_key(path: Path) -> ec.EllipticCurvePrivateKey:
     except OSError as error:
         raise PeerError(f"{path} cannot be read: {error.strerror}") from error
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise PeerError(f"{path} holds no unencrypted PEM private key") from error
+        raise PeerError(f"{path} {pem.key_fault(path)}") from error
     if not isinstance(key, ec.EllipticCurvePrivateKey):
         raise PeerError(f"{path} is no elliptic curve key: issue a new one with oned pki")
     return key
+
+
+def check_pair(certificate_path: Path, key_path: Path) -> None:
+    """Raise ``PeerError`` unless the files hold a certificate and its key, of any type."""
+    certificate = load_certificate(certificate_path)
+    try:
+        key = serialization.load_pem_private_key(key_path.read_bytes(), password=None)
+    except (OSError, ValueError, TypeError, UnsupportedAlgorithm) as error:
+        raise PeerError(f"{key_path} {pem.key_fault(key_path)}") from error
+    with contextlib.suppress(ValueError, UnsupportedAlgorithm):
+        if key.public_key() == certificate.public_key():
+            return
+    raise PeerError(f"{key_path} is not the key of {certificate_path}")
 
 
 def key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:

@@ -27,6 +27,7 @@ from oned.net.pki import successions
 from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificates, load_key, write
 from oned.net.pki.issuing import hosts_in
 from oned.net.pki.validation import manual_advice
+from oned.net.tls import load_chain
 from oned.server import identity
 from oned.server.enrolment import calls, messages
 from oned.server.enrolment.calls import Address
@@ -155,7 +156,7 @@ class There:
     def _context(self, trusted: Sequence[x509.Certificate]) -> ssl.SSLContext:
         """Return a TLS client context that trusts these CAs, and presents the peer certificate."""
         context = _trusting(trusted)
-        context.load_cert_chain(self._certificate, self._certificate.with_suffix(".key"))
+        load_chain(context, self._certificate, self._certificate.with_suffix(".key"))
         return context
 
 

@@ -181,6 +181,8 @@ def key(_session: Session, key: str | None) -> None:
     from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415
     from cryptography.hazmat.primitives import serialization  # noqa: PLC0415
 
+    from oned.agent.pem import key_fault  # noqa: PLC0415
+
     path = Path(key) if key else Path("~/.ssh/id_rsa").expanduser()
     try:
         content = textfiles.read_text(path).encode()
@@ -190,8 +192,10 @@ def key(_session: Session, key: str | None) -> None:
     load = serialization.load_ssh_private_key if is_openssh else serialization.load_pem_private_key
     try:
         public = load(content, None).public_key()
-    except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise CommandError(f"{path} is no private key that can be used: {error}") from None
+    except (ValueError, TypeError, UnsupportedAlgorithm):
+        raise CommandError(
+            f"{path} is no private key that can be used: it {key_fault(path)}"
+        ) from None
     der = public.public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import asyncssh
 
 from oned import textfiles
+from oned.agent import pem
 from oned.controller.drivers.interface import LoginRefused, NotAttempted, Silent, Unreachable
 from oned.controller.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advice
 from oned.controller.drivers.ssh.known_hosts import KnownHosts
@@ -181,7 +182,7 @@ class Login:
         except (OSError, ValueError) as error:
             if descriptors.is_exhaustion(error):
                 raise NotAttempted("This server has run out of file descriptors.") from None
-            reason = getattr(error, "strerror", "it is damaged or has a passphrase")
+            reason = getattr(error, "strerror", None) or f"it {pem.key_fault(directory / KEY)}"
             raise NotAttempted(Advice(directory, host).no_key(reason)) from None
         try:
             options = _options(host, key, config)
