@@ -115,6 +115,8 @@ VALUES: dict[str, Sequence[object]] = {
     **dict.fromkeys(("zone.audit after", "zone.audit since"), ("0",)),
     **dict.fromkeys(("zone.audit until", "zone.audit username"), ("",)),
     "zone.audit object": ("vm", "image", "user"),
+    "vm.outcome method": ("", "one.vm.action"),
+    "vm.outcome position": (-1, 0),
     "object_id": (-1, -1, 0, 1, 2),
     "repairs": ("[]",),
     "deadline": ("", "2030-01-31T02:00:00Z"),

@@ -19,7 +19,7 @@ from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
 from oned.cli.client import Client
 from oned.cli.programs.oneimage.commands import oneimage
-from oned.cli.programs.oneimage.status_line import StatusLine
+from oned.cli.toolkit.status_line import StatusLine
 from oned.errors import OnedError
 from oned.model.vm_states import State
 

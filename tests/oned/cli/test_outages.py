@@ -7,8 +7,8 @@ import pytest
 
 from oned.cli import programs
 from oned.cli.client import ApiError, Client, ClientError
-from oned.cli.programs.oneimage.retry import Servers
 from oned.cli.toolkit import outages
+from oned.cli.toolkit.retry import Servers
 from oned.cli.toolkit.session import Session
 
 NO_LEADER = "[one.x] Cannot process request, no leader found"

@@ -23,6 +23,26 @@ from oned.errors import OnedError
 
 EXIT_ERROR = 255
 
+_SYNONYMS = (
+    "resume start boot poweron power-on unpause wake",
+    "terminate delete destroy remove rm del",
+    "poweroff shutdown halt power-off kill",
+    "reboot restart reset",
+    "suspend pause",
+    "list ls ps",
+    "show info get describe inspect status",
+    "create add new allocate",
+    "instantiate launch run",
+    "clone copy cp",
+    "update edit modify set",
+    "migrate move livemigrate",
+    "flush drain evacuate",
+    "snapshot-create snapshot",
+    "log logs",
+    "passwd password",
+)
+"""Each line has a command, and then the verbs that other tools use for it."""
+
 
 def version_text(program: str) -> str:
     """Return the line that ``--version`` prints."""
@@ -132,10 +152,15 @@ class ResourceGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Look up a subcommand.
 
-        Raise a usage error for an OpenNebula command that is not supported yet.
+        Raise a usage error for an OpenNebula command that is not supported yet, and for a familiar
+        verb whose command has another name here.
         """
-        if cmd_name in self.later and cmd_name not in self.commands and not ctx.resilient_parsing:
-            raise _unsupported(ctx, cmd_name)
+        if cmd_name not in self.commands and not ctx.resilient_parsing:
+            if cmd_name in self.later:
+                raise _unsupported(ctx, cmd_name)
+            synonyms = next((verbs for verbs in map(str.split, _SYNONYMS) if cmd_name in verbs), [])
+            if meant := next(filter(self.commands.__contains__, synonyms), None):
+                raise click.UsageError(f"No such command '{cmd_name}'. Did you mean '{meant}'?")
         return super().get_command(ctx, cmd_name)
 
     def get_help(self, ctx: click.Context) -> str:

@@ -439,6 +439,9 @@ def _of_value(
             yield _Finding(str(refused), Fault.VALUE, value in old, type(refused))
         else:
             yield _Finding(_tolerance_warning(name, error, text, fallback))
+    else:
+        if caveat := kind.caveat(text):
+            yield _Finding(f"{name} = {caveat}")
 
 
 def _of_vector(

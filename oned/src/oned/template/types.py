@@ -100,6 +100,10 @@ class Type(ABC, Generic[T]):
         """Write a value in the form that OpenNebula, guests and older servers read."""
         return str(value)
 
+    def caveat(self, _text: str, /) -> str:
+        """Return a warning if a valid text may not mean what its author expects; otherwise ""."""
+        return ""
+
     def is_empty(self, text: str) -> bool:
         """Return True if the text has only blanks or empty quotes, and so counts as not given.
 
@@ -303,6 +307,12 @@ class Size(Type[int]):
                 f"a whole number of {unit} {_span(self.least, self.most, size)}",
             )
         return size
+
+    def caveat(self, text: str, /) -> str:
+        """Return a warning if a valid size has a plus sign, which other tools read as "add"."""
+        if "+" not in text or not bare(text).startswith("+"):
+            return ""
+        return f"{bare(text)} sets the size to {bare(text)[1:]}, and does not add to it"
 
 
 class Choice(Type[str]):

@@ -119,7 +119,8 @@ def integer(word: str) -> int:
 def megabytes(word: str) -> int:
     """Parse a size such as ``512`` (MB) or ``1.5G``, and return it in megabytes.
 
-    A fraction of a megabyte is rounded down with a warning. An invalid size raises ``ValueError``.
+    A fraction of a megabyte is rounded down, and a plus sign ignored, each with a warning. An
+    invalid size raises ``ValueError``.
     """
     from oned.template.types import BadValue, Size  # noqa: PLC0415 (--help needs no XML parser)
 
@@ -129,9 +130,12 @@ def megabytes(word: str) -> int:
             sys.stderr.write(f"Warning: {decimal[0]} is rounded down to {int(size)} MB.\n")
             return int(size)
     try:
-        return Size().parse(word)
+        size_mb = Size().parse(word)
     except BadValue as error:
         raise ValueError(f"expected a size that is {error}") from None
+    if caveat := Size().caveat(word):
+        sys.stderr.write(f"Warning: {caveat}.\n")
+    return size_mb
 
 
 def permission_bits(word: str) -> tuple[int, ...]:

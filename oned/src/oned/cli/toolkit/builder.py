@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 import click
 
 from oned.cli.command import ResourceCommand, ResourceGroup, argument
-from oned.cli.declare import scheduling
+from oned.cli.declare import scheduling, vm_methods
 from oned.cli.declare.parameters import Flag, Placeholder, Scalar, TemplateFile
 from oned.cli.declare.program import Command, Edit, On, Program
 from oned.cli.terminal import echo
@@ -32,6 +32,7 @@ from oned.cli.toolkit import inputs, layouts
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import Resource, document_options, edited
 from oned.cli.toolkit.tables import ListOptions, Table, list_options
+from oned.cli.toolkit.wait_options import waitable
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -252,7 +253,8 @@ def _add_command(group: click.Group, program: Program, declared: Command) -> Non
         else:
             session.act(resource, ids, declared.done, call)
 
-    function = inputs.takes(*parameters, *timing, *[_DRY] * len(templates))(command)
+    function = waitable(command) if method in vm_methods.METHODS else command
+    function = inputs.takes(*parameters, *timing, *[_DRY] * len(templates))(function)
     if declared.repeats:
         function = inputs.multiple(function)
     function = _takes(declared.on, program)(function)
@@ -328,6 +330,8 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
         )
 
     function: Callable[..., Any] = argument("file", required=False)(command)
+    if method in vm_methods.METHODS:
+        function = waitable(function)
     if declared.part:
         function = argument(declared.part, type=click.IntRange(0, 2**31 - 1))(function)
     if declared.appends:

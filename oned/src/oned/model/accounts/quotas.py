@@ -51,6 +51,10 @@ class _Limit(types.Type[Decimal | int]):
             raise types.BadValue(f"{self.meaning}, -1 (default) or -2 (unlimited)")
         return limit
 
+    def caveat(self, text: str, /) -> str:
+        """Return the warning that the amount's type has for a valid text, or ""."""
+        return self.amount.caveat(text)
+
     def format(self, value: Decimal | int) -> str:
         return _shown(value)
 

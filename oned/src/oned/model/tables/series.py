@@ -52,6 +52,24 @@ class Series:
         )
         return "".join([str(body) for (body,) in reversed(rows)])
 
+    def since(self, reader: Reader, oid: int, number: int) -> list[str]:
+        """Return an object's first ``READ_MAX`` pieces from the one with this number on."""
+        rows = reader.rows(
+            f"SELECT body FROM {self.table} WHERE oid >= ? AND oid < ?"  # noqa: S608  # a constant
+            " ORDER BY oid LIMIT ?",
+            (key(oid, number), key(oid + 1, 0), READ_MAX),
+        )
+        return [str(body) for (body,) in rows]
+
+    def last_number(self, reader: Reader, oid: int) -> int:
+        """Return the number of an object's newest piece, or -1 if it has none."""
+        rows = reader.rows(
+            f"SELECT oid FROM {self.table} WHERE oid >= ? AND oid < ?"  # noqa: S608  # a constant
+            " ORDER BY oid DESC LIMIT 1",
+            (key(oid, 0), key(oid + 1, 0)),
+        )
+        return int(str(rows[0][0])) % _NUMBERS if rows else -1
+
 
 HISTORY = Series("vm_history")
 LOG = Series("vm_log", has_counter=True)

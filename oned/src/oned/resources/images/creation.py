@@ -82,6 +82,8 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
             _ask_size(call, target, origin) if length is None else megabytes(length), 1
         )
         _check_quotas(call, datastore, image.size)
+    if not image.path and (caveat := attributes.SIZE.caveat(original.get("SIZE"))):
+        call.warn(f"SIZE = {caveat}.")
     if warning := " ".join(_without_effect(image, original, datastore)):
         template.set("WARNING", warning)
     check_space = check_space or not call.caller.is_admin

@@ -1,7 +1,8 @@
 """Declares ``oneimage``, which manages disk images.
 
 Continue with ``commands``, which adds ``create`` and ``restore``. ``upload`` sends a local file,
-with the help of ``retry`` and ``status_line``. ``backups`` has the sections about backup images.
+with the help of the toolkit's ``retry`` and ``status_line``.
+``backups`` has the sections about backup images.
 """
 
 from __future__ import annotations

@@ -21,12 +21,12 @@ from oned.agent.formats import contents
 from oned.agent.transfers.unpacking import archives
 from oned.agent.transfers.unpacking.readers import Lookahead
 from oned.cli.client import ApiError, ClientError, UnreachableError, kind_of_status
-from oned.cli.programs.oneimage.retry import Servers
-from oned.cli.programs.oneimage.status_line import StatusLine
 from oned.cli.terminal import echo
 from oned.cli.toolkit.outages import is_outage
 from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.retry import Servers
 from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.status_line import StatusLine
 from oned.errors import TemplateError
 from oned.model.calls.failures import Code, FailureKind
 from oned.template import Template, types

@@ -16,6 +16,7 @@ from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.placement import print_placement
 from oned.cli.toolkit.resource import CommandError, Resource
+from oned.cli.toolkit.wait_options import waitable
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -42,6 +43,7 @@ onetemplate = build(PROGRAM)
 @inputs.multiple
 @inputs.takes(*_OPTIONS, TemplateFile(vm_options.OPTIONS))
 @connected
+@waitable
 def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.Words) -> None:
     """Create virtual machines from a template.
 

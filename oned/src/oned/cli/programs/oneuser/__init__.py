@@ -10,12 +10,13 @@ import time
 from typing import TYPE_CHECKING
 
 from oned.cli.declare import quotas
-from oned.cli.declare.parameters import Argument
+from oned.cli.declare.parameters import Argument, Flag, Option
 from oned.cli.declare.program import (
     DELETE,
     UPDATE,
     Column,
     Command,
+    On,
     Program,
     Section,
     identity,
@@ -123,6 +124,26 @@ PROGRAM = Program(
         DELETE,
         UPDATE,
         Command("chgrp", "Change the primary group of users.", "Group changed", parameters=_GROUP),
+        Command(
+            "move",
+            "Change the primary group of users, and move their objects in the former one along.",
+            "moved",
+            parameters=(
+                *_GROUP,
+                Option("", "--leave-to", "id|name", "Leave the objects to this user", "user", -1),
+            ),
+        ),
+        Command(
+            "handover",
+            "Give all of a user's objects in this zone to another user, and optionally a group.",
+            "objects handed over",
+            On.ONE,
+            parameters=(
+                Argument("new_owner", of="user"),
+                Argument("groupid", of="group", default=-1),
+                Flag("", "--in-parts", "Transfer as many as one change holds; repeat for the rest"),
+            ),
+        ),
         Command("addgroup", "Add users to a group.", "group added", parameters=_GROUP),
         Command("delgroup", "Remove users from a group.", "group deleted", parameters=_GROUP),
         Command("enable", "Let users in again.", "enabled", parameters=(True,)),

@@ -6,6 +6,7 @@ from oned.cli.declare import vm_options
 from oned.cli.declare.parameters import Argument, Choice, Flag, Option, Placeholder
 from oned.cli.declare.program import (
     Command,
+    On,
     create,
 )
 
@@ -16,6 +17,10 @@ _RECOVERIES = (
     Flag("", "--delete", "Delete the VM and its disks", 3),
     Flag("", "--recreate", "Delete its disks and deploy it again", 4),
     Flag("", "--delete-db", "Delete the VM from the database only", 5),
+)
+_FORCED_OFF = (
+    "\n\nA guest that has not shut down after SHUTDOWN_TIMEOUT (oned.conf; 180 seconds by default)"
+    "\nis forced off, and loses its unsaved data."
 )
 
 
@@ -38,6 +43,24 @@ def action(verb: str, description: str, done: str, hard: str = "") -> Command:
 
 COMMANDS = (
     create(vm_options.TEMPLATE, vm_options.HOLD)._replace(repeats=True),
+    Command(
+        "clone",
+        "Create a copy of a VM, with persistent copies of its disks and new addresses.",
+        "cloning",
+        On.ONE,
+        parameters=(Argument("name", default=""), vm_options.HOLD),
+        prints="VM ID",
+    ),
+    Command(
+        "save-template",
+        "Create a template from a VM, with copies of its disks.\n\n"
+        "Unlike save, it accepts a running VM, and copies in the background.",
+        "saving",
+        On.ONE,
+        "savetemplate",
+        (Argument("name"),),
+        prints="Template ID",
+    ),
     action("hold", "Keep the scheduler from deploying pending VMs.", "put on hold"),
     action("release", "Let the scheduler deploy VMs that are on hold.", "released"),
     Command(
@@ -53,7 +76,7 @@ COMMANDS = (
     ),
     action(
         "poweroff",
-        "Shut VMs down. They keep their host, disks and addresses.",
+        "Shut VMs down. They keep their host, disks and addresses." + _FORCED_OFF,
         "shutting down",
         hard="Do not wait for the guest",
     ),
@@ -61,7 +84,7 @@ COMMANDS = (
     action("stop", "Save the memory of VMs, and free their hosts.", "stopping"),
     action(
         "undeploy",
-        "Shut VMs down and free their hosts. They keep their disks and addresses.",
+        "Shut VMs down and free their hosts. They keep their disks and addresses." + _FORCED_OFF,
         "undeploying",
         hard="Do not wait for the guest",
     ),
@@ -71,7 +94,7 @@ COMMANDS = (
     action("reboot", "Reboot VMs.", "rebooting", hard="Reset, without asking the guest"),
     action(
         "terminate",
-        "Shut VMs down and delete them. Only persistent images keep their data.",
+        "Shut VMs down and delete them. Only persistent images keep their data." + _FORCED_OFF,
         "terminating",
         hard="Do not wait for the guest",
     ),

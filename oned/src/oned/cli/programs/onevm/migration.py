@@ -15,7 +15,8 @@ COMMANDS = (
     Command(
         "migrate",
         "Move VMs to another host or system datastore.\n\n"
-        "Without an option, a running guest is suspended while it moves.",
+        "Without an option, a running guest is suspended while it moves.\n"
+        "With --poff, it is forced off if it has not shut down after SHUTDOWN_TIMEOUT.",
         "migrating",
         parameters=(
             Argument("hostid", of="host"),

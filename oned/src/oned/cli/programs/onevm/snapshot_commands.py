@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 @argument("vmid")
 @argument("name")
 @click.option("--persistent", is_flag=True, help="Make the new images persistent")
+@click.option("--wait", is_flag=True, expose_value=False, help="No effect: it always waits")
 @connected
 def save(session: Session, vmid: str, name: str, *, persistent: bool) -> None:
     """Create a template from a VM that is powered off, with copies of its disks.

@@ -35,7 +35,8 @@ COMMANDS = (
     Command(
         "disk-resize",
         "Grow a disk of a VM that is running, powered off or undeployed.\n\n"
-        "SIZE is in MB, or has a unit: 20g. Grow its partition and file system in the guest.",
+        "SIZE is the new total, in MB or with a unit: 20g.\n"
+        "Grow its partition and file system in the guest.",
         "Resizing disk",
         On.ONE,
         method="diskresize",

@@ -13,6 +13,7 @@ from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import Resource
+from oned.cli.toolkit.wait_options import waitable
 
 if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
@@ -32,6 +33,7 @@ onevrouter = build(PROGRAM)
 @inputs.multiple
 @inputs.takes(*_OPTIONS, TemplateFile(vm_options.OPTIONS))
 @connected
+@waitable
 def instantiate(
     session: Session, vrouterid: str, templateid: str, multiple: int, typed: inputs.Words
 ) -> None:

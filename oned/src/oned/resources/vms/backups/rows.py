@@ -17,6 +17,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.vm_sets.backupjobs.model import VMS, BackupJob
 from oned.resources.vms.backups import moves
+from oned.resources.vms.history import events, transitions
 from oned.resources.vms.model import Vm
 
 
@@ -94,17 +95,27 @@ def put(draft: Draft, backup: Backup) -> None:
 
 
 def end(draft: Draft, backup: Backup, error: str | None) -> None:
-    """Delete a backup's row, and record the outcome in its job and in the VM's failure count.
+    """Delete a backup's row, and record the outcome in its job, the VM's log and failure count.
 
     ``error`` is "" after a success. None means that it was cancelled, which records no outcome.
     """
     _delete(draft, backup.vm)
+    _log_end(draft, backup, error)
     if error:
         _count_failure(draft, backup, error)
     elif error is not None:
         _forget_failures(draft, backup.vm)
     if (job := _job(draft, backup)) and error is not None:
         record(draft, job, backup.vm, error)
+
+
+def _log_end(draft: Draft, backup: Backup, error: str | None) -> None:
+    """Write a backup's outcome to the log of its VM, if that exists. ``error`` is as in ``end``."""
+    if vm := Vm.load(draft.call.reader, backup.vm):
+        stage = events.Stage.DONE if error == "" else events.Stage.FAILED
+        result = {"": "is complete", None: "was cancelled"}.get(error, f"has failed: {error}")
+        event = events.Event(events.BACKUP, "backup", stage)
+        transitions.log(draft, vm, "I", f"The backup {result}", event)
 
 
 def _count_failure(draft: Draft, backup: Backup, error: str) -> None:

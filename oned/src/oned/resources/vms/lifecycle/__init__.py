@@ -17,6 +17,7 @@ work              builds the work of the common orders, such as a boot
 expectations      limits which data an order may delete
 placements        reserves capacity on hosts; ``group_membership`` records them in the VM's group
 engine            starts, continues and recovers operations
+reporting         marks their starts and ends in the VM's log
 deployment        puts a VM on a host
 takeover          moves an operation off a fenced host
 restore_guard     refuses operations that are unsafe after a restore of the zone

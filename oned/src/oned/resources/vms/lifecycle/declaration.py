@@ -184,6 +184,10 @@ class Operation(Struct):
         """
         return run.began_in
 
+    def goal(self, _run: Run, /) -> State | None:
+        """Return the state that ``commit`` must give to count as a success; None for any."""
+        return None
+
     def afterwards(self, _outcome: Outcome, /) -> Operation | None:
         """Return a hidden clean-up operation to start after this one. The default is None."""
         return None

@@ -29,7 +29,9 @@ from oned.model.pools import xml
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.lifecycle import restore_guard, store
+from oned.resources.vms.history import transitions
+from oned.resources.vms.history.events import Stage
+from oned.resources.vms.lifecycle import reporting, restore_guard, store
 from oned.resources.vms.lifecycle.declaration import (
     KINDS,
     Next,
@@ -147,6 +149,7 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
                 run.open = run.current._replace(id=draft.new_id(store.OPERATIONS.name))
             if not kind.is_hidden:
                 vm.resched = 0
+        reporting.note_request(run)
         _continue(run, operation, following, must_wait=must_wait)
         if run.open is None and run.awaited:
             run.open = former
@@ -159,6 +162,7 @@ def impose(run: Run, operation: Operation) -> None:
     """
     run.open = _new_row(run, operation)._replace(id=run.draft.new_id(store.OPERATIONS.name))
     run.vm.resched = 0
+    reporting.note(run, Stage.STARTED)
     _continue(run, operation, operation.begin(run))
 
 
@@ -226,6 +230,7 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
 def recover(run: Run, *, success: bool) -> None:
     """Continue the open operation after ``onevm recover --success`` or ``--failure``."""
     operation = operation_of(run)
+    reporting.note_request(run, Stage.STARTED if success else Stage.CANCELLING)
     _continue(run, operation, operation.recover(run, success=success))
 
 
@@ -235,6 +240,7 @@ def retry(run: Run) -> bool:
 
     By default, an operation repeats its current step. Return False if there was nothing to retry.
     """
+    reporting.note_retry(run)
     failed = [it for it in run.placements if it.remaining and it.host_id not in run.orders]
     for placement in failed:
         run.continue_retirement(placement, json.loads(placement.remaining))
@@ -276,7 +282,8 @@ def transition(run: Run, cause: str, *, check: bool = False) -> Iterator[None]:
     for host_id, row in run.orders.items():
         if row is not orders.get(host_id):
             cause += f"; order {row.order['work']['action']} for {row.target.host}"
-    run.log("I", cause)
+    transitions.log(run.draft, run.vm, "I", cause, *run.events)
+    run.events.clear()
 
 
 def operation_of(run: Run) -> Operation:
@@ -324,6 +331,7 @@ def _handle(run: Run, row: OpenOrder, result: Result) -> None:
     operation = operation_of(run)
     step = operation.STEPS[run.step]
     if row.operation != run.current.id:  # its first step waited for this order
+        reporting.note_late_result(run, row)
         if result.get("running") and run.began_in in (State.POWEROFF, State.SUSPENDED):
             _withdraw(run, operation)
         else:
@@ -347,6 +355,7 @@ def _withdraw(run: Run, operation: Operation) -> None:
         run.unplace(Role.TARGET)
     run.error(f"{operation.KIND.name.upper()}: Aborted because the guest was found running")
     run.new_record()
+    reporting.note(run, Stage.FAILED)
     _end(run, State.RUNNING)
 
 
@@ -377,7 +386,9 @@ def _continue(run: Run, operation: Operation, following: Next, *, must_wait: boo
         del run.orders[replaced.host_id]
     if following in (Outcome.COMMIT, Outcome.ABORT):
         restarts = run.current.restarts_guest
-        _end(run, operation.commit(run) if following is Outcome.COMMIT else operation.abort(run))
+        state = operation.commit(run) if following is Outcome.COMMIT else operation.abort(run)
+        reporting.note_end(run, operation, state, is_committed=following is Outcome.COMMIT)
+        _end(run, state)
         if restarts and (restart := create("restart")).may_begin(run):
             impose(run, restart)
         elif cleanup := operation.afterwards(following):
@@ -390,6 +401,7 @@ def _continue(run: Run, operation: Operation, following: Next, *, must_wait: boo
     kind = operation.KIND.name
     if following is Outcome.FAIL:
         _show(run, step.fails_to)
+        reporting.note(run, Stage.FAILED)
     elif following is Outcome.INSPECT:
         if not must_wait:
             run.order(run.placement(role), run.control("inspect", role), COMMAND_SECONDS, kind)

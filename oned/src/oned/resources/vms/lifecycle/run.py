@@ -27,6 +27,7 @@ from oned.resources.vmgroups.model import NOWHERE
 from oned.resources.vms.capacity import demand, vnc_ports
 from oned.resources.vms.capacity.dedicated import booking
 from oned.resources.vms.history import transitions
+from oned.resources.vms.history.events import Event
 from oned.resources.vms.lifecycle import expectations, group_membership, work
 from oned.resources.vms.lifecycle.placements import (
     PLACEMENTS,
@@ -93,6 +94,7 @@ class Run:
         orders: the open orders, by the id of their host.
         verdict: the administrator's, if the result being handled is an inspection for ``recover``.
         problem: the error of the result being handled. It goes into ERROR unless it is cleared.
+        events: the starts and ends of operations that are not in the VM's log yet.
     """
 
     def __init__(self, draft: Draft, vm: Vm) -> None:
@@ -105,6 +107,7 @@ class Run:
         self.orders: dict[int, OpenOrder] = {}
         self.verdict: bool | None = None
         self.problem = ""
+        self.events: list[Event] = []
 
     @property
     def state(self) -> State:

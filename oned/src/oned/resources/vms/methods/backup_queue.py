@@ -20,6 +20,7 @@ from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.backups import images, moves, rows, settings, transfer
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.history import transitions
+from oned.resources.vms.history.events import BACKUP, Event, Stage
 from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.backup import BackUp
@@ -47,6 +48,8 @@ def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
         raise _wrong_state(vm)
     if (former := draft.get(BACKUPS, vm.oid)) and not former.is_waiting:
         raise _refusal(vm, "its last backup is still being stored")
+    event = Event(BACKUP, "backup", Stage.STARTED).requested_by(call)
+    transitions.log(draft, vm, "I", f"backup requested by {call.caller.uname}", event)
     rows.set_requester(draft, vm.oid, call.caller)
     rows.put(draft, Backup(vm.oid, datastore.oid, int(reset), turn=draft.new_id(BACKUPS.name)))
 

@@ -92,5 +92,7 @@ def _resize(call: Call, oid: int, disk_id: int, size: str) -> int:
         raise action_error(
             f"Disk SIZE is not a valid integer. Give 1 to {SIZE.most} MB", attribute="SIZE"
         )
+    if caveat := SIZE.caveat(size):
+        call.warn(f"{caveat}.")
     operation = ResizeDisk(disk_id=disk_id, size_mb=size_mb)
     return start(call, oid, operation, "Could not resize disk for")

@@ -167,6 +167,10 @@ class _Return(Operation):
             return State.RUNNING
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
+    def goal(self, _run: Run) -> State:
+        """Return RUNNING: it also commits if only the files have arrived."""
+        return State.RUNNING
+
     def abort(self, run: Run) -> State:
         """Keep the stored files as the VM's valid copy, and return STOPPED or UNDEPLOYED.
 

@@ -99,6 +99,10 @@ class Suspend(_Checkpointing):
         run.vm.resched = False
         return self.save
 
+    def goal(self, _run: Run) -> State:
+        """Return SUSPENDED: a failed save also commits, with another state."""
+        return State.SUSPENDED
+
     @step(State.SAVE_SUSPEND, seconds=COPY_SECONDS)
     def save(self, run: Run) -> Work:
         """The host writes the guest's memory to a checkpoint, and stops the guest."""
@@ -126,6 +130,10 @@ class Restore(_Checkpointing):
         run.set_reason(_RESUME)
         run.stamp("rstime")
         return self.restore
+
+    def goal(self, _run: Run) -> State:
+        """Return RUNNING: a failed restore also commits, with another state."""
+        return State.RUNNING
 
     @step(State.BOOT_SUSPENDED, seconds=COPY_SECONDS)
     def restore(self, run: Run) -> Work:

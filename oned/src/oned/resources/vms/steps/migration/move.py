@@ -160,6 +160,10 @@ class Move(Operation):
             run.stamp("retime")
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
+    def goal(self, run: Run) -> State:
+        """Return the VM's former state: a move that loses the running guest has failed."""
+        return run.began_in
+
     def abort(self, run: Run) -> State:
         """Delete the route, and return RUNNING, SUSPENDED or POWEROFF to match the guest.
 

@@ -1,4 +1,4 @@
-"""Repeats the requests of an upload on a zone's servers in turn."""
+"""Repeats idempotent requests on a zone's servers in turn."""
 
 from __future__ import annotations
 
@@ -27,12 +27,15 @@ class Servers:
         """Fetch the endpoints of the zone's other servers. ``say`` will report each retry.
 
         Endpoints with another URL scheme than the session's are skipped. If the list cannot be
-        fetched, only the session's endpoint is used.
+        fetched, or does not show which zone has the session's endpoint, only that is used.
         """
         self._say = say
         self._clients = deque([own := session.client])
         with suppress(ClientError):  # A user need not have the right to see the zone.
-            endpoints = session.document("one.zonepool.info").iterfind("*/SERVER_POOL/*/ENDPOINT")
+            zones = session.document("one.zonepool.info").findall("ZONE")
+            if len(zones) > 1:  # In another zone, the same ID would name another object.
+                zones = [zone for zone in zones if own.endpoint in zone.itertext()]
+            endpoints = zones[0].findall("SERVER_POOL/*/ENDPOINT") if len(zones) == 1 else []
             self._clients.extend(
                 own.at(endpoint.text, timeout_seconds=own.timeout_seconds)
                 for endpoint in endpoints
@@ -40,13 +43,13 @@ class Servers:
                 if urlsplit(endpoint.text).scheme == urlsplit(own.endpoint).scheme
             )
 
-    def retry(self, request: Callable[[Session], T]) -> T:
+    def retry(self, request: Callable[[Session], T], *, deadline: float | None = None) -> T:
         """Run an idempotent request and return its result, trying the next server on failure.
 
-        A refusal is raised immediately, and other API errors after ``PATIENCE_SECONDS``.
+        A refusal is raised immediately, and other API errors after the monotonic time
+        ``deadline``, by default ``PATIENCE_SECONDS`` after the first.
         """
         pauses = iter(_BACKOFF)
-        deadline = None
         while True:
             try:
                 return request(Session(lambda: self._clients[0]))

@@ -1,0 +1,28 @@
+"""The API methods that start operations on VMs. Their commands take ``--wait``."""
+
+from __future__ import annotations
+
+_VM_VERBS = (
+    *("action", "deploy", "migrate", "recover", "resize", "updateconf", "backup", "restore"),
+    *("attach", "detach", "attachnic", "detachnic", "updatenic", "attachpci", "detachpci"),
+    *("diskresize", "disksaveas", "clone", "savetemplate"),
+    *("snapshotcreate", "snapshotrevert", "snapshotdelete"),
+    *("disksnapshotcreate", "disksnapshotrevert", "disksnapshotdelete"),
+)
+
+ON_VM = {f"one.vm.{verb}" for verb in _VM_VERBS}
+"""The methods that start an operation on the VM that they are given."""
+
+ON_ROUTER = {f"one.vrouter.{verb}" for verb in ("attachnic", "detachnic", "delete")}
+"""The methods that start one on each VM of a virtual router."""
+
+CREATING = {"one.vm.allocate", "one.vm.clone", "one.template.instantiate"}
+"""The methods that return the ID of a new VM."""
+
+RETURNING_ID = {*CREATING, "one.vm.disksaveas", "one.vm.savetemplate"}
+"""The methods whose commands print the ID of a new object."""
+
+FILLING_ROUTER = "one.vrouter.instantiate"
+"""It creates VMs, but does not return their IDs."""
+
+METHODS = {*ON_VM, *ON_ROUTER, *CREATING, FILLING_ROUTER}

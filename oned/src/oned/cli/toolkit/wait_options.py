@@ -1,0 +1,44 @@
+"""Adds ``--wait`` to the commands that start operations on VMs. ``waiting`` does the waiting."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from oned.cli.declare import scheduling
+from oned.cli.toolkit.resource import CommandError
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+_TIMEOUT_SECONDS = 3600
+
+
+def waitable(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Add ``--wait`` and ``--wait-timeout`` to a command whose first argument is a ``Session``."""
+
+    @click.option("--wait", is_flag=True, help="Show progress, and fail if the operation fails")
+    @click.option(
+        "--wait-timeout",
+        type=click.IntRange(1, 10**9),
+        metavar="seconds",
+        help=f"Wait at most this long (default: {_TIMEOUT_SECONDS}); implies --wait",
+    )
+    @functools.wraps(function)
+    def wrapper(session: Session, *, wait: bool, wait_timeout: int | None, **kwargs: Any) -> None:
+        """Run the command. With either option, then wait for the operations that it started."""
+        if not (wait or wait_timeout):
+            function(session, **kwargs)
+            return
+        for option in scheduling.OPTIONS:
+            if option.name in kwargs.get("typed", ()):
+                raise CommandError(f"--wait cannot be combined with {option.name}.")
+        from oned.cli.toolkit import waiting  # noqa: PLC0415 (only --wait needs it)
+
+        command = functools.partial(function, **kwargs)
+        waiting.run(session, command, wait_timeout or _TIMEOUT_SECONDS)
+
+    return wrapper

@@ -1,0 +1,51 @@
+"""Marks the start and the end of each operation in a VM's log, in a form that programs can read.
+
+An *event* is an EVENT element inside a log entry. An operation's row is deleted when it ends, so
+only its events show afterwards whether it succeeded.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
+
+LEVEL = Level.SHARED_FAULTS
+
+BACKUP = -1
+"""The operation ID of a whole backup, from the queue until its data is stored."""
+
+
+class Stage(StrEnum):
+    """What has happened to an operation."""
+
+    STARTED = "started"
+    CANCELLING = "cancelling"
+    """``recover --failure`` has asked it to fail."""
+
+    QUEUED = "queued"
+    """It has ended by leaving the VM to the scheduler."""
+
+    DONE = "done"
+    FAILED = "failed"
+
+
+class Event(NamedTuple):
+    """A stage of an operation.
+
+    Attributes:
+        operation: its ID; 0 if it has no steps, and so starts and ends in one log entry.
+        method: the API method with which the user ``uid`` started or recovered it; otherwise "".
+    """
+
+    operation: int
+    kind: str
+    stage: Stage
+    method: str = ""
+    uid: int = -1
+
+    def requested_by(self, call: Call) -> Event:
+        """Return a copy that names the call's method and user."""
+        return self._replace(method=call.method, uid=call.caller.uid)

@@ -1,0 +1,92 @@
+"""Which commands take ``--wait``, and how they deal with failures and outages."""
+
+import pytest
+
+from oned.cli import programs
+from oned.cli.declare import vm_methods
+from oned.cli.programs.onevm import PROGRAM
+from tests.oned.resources.support.decisions import METHODS
+
+WITHOUT_OPERATION = {
+    *("chmod", "chown", "lock", "unlock", "rename", "update", "save", "disksnapshotrename"),
+    *("schedadd", "schedupdate", "scheddelete", "vmgroupadd", "vmgroupdel"),
+    *("attachsg", "detachsg", "backupcancel"),
+}
+GUEST_COMMANDS = {"exec", "retryexec", "cancelexec"}
+
+
+def test_every_method_that_changes_a_vm_is_classified_and_its_command_waits():
+    writes = {
+        name for name in METHODS.names() if name.startswith("one.vm.") and METHODS.get(name).writes
+    }
+    others = {name.removeprefix("one.vm.") for name in writes - vm_methods.METHODS}
+    assert others == WITHOUT_OPERATION | GUEST_COMMANDS
+    commands = programs.load("onevm").commands
+    waiting = {
+        f"one.vm.{command.method or command.name}"
+        for command in PROGRAM.commands
+        if any("--wait" in option.opts for option in commands[command.name].params)
+    }
+    assert waiting == writes & vm_methods.METHODS
+
+
+@pytest.fixture
+def reboot(run, front_end, refusal):
+    """Run ``reboot --wait`` while polls give these statuses in turn; None is an outage."""
+
+    def reboot(*statuses, answer=7):
+        remaining = iter(statuses)
+
+        def outcome(_vm, *request):
+            assert request in ((), ("one.vm.action", 5))
+            if (status := next(remaining) if request else "none") is None:
+                return refusal("No leader")
+            fields = f"<STATUS>{status}</STATUS><STATE>RUNNING</STATE><MESSAGE>Why</MESSAGE>"
+            return f"<OUTCOME><POSITION>5</POSITION>{fields}</OUTCOME>"
+
+        front_end.headers = {"X-One-Failure": "unknown"}
+        front_end.answers = {
+            "one.vm.action": answer,
+            "one.vm.outcome": outcome,
+            "one.vm.operations": "<A><OPERATION><ORDER><OUTPUT>4%</OUTPUT></ORDER></OPERATION></A>",
+        }
+        return run(programs.load("onevm"), "reboot", 7, "--wait", "--endpoint", front_end.endpoint)
+
+    return reboot
+
+
+@pytest.mark.parametrize(
+    ("status", "code", "text"),
+    [
+        ("done", 0, "done, now RUNNING"),
+        ("failed", 255, "failed, now RUNNING: Why. See: onevm log 7"),
+        ("none", 255, "outcome unknown"),
+    ],
+)
+def test_the_outcome_after_an_outage_decides_the_exit_code(reboot, status, code, text):
+    result = reboot("open", None, status)
+    assert (result.code, result.out) == (code, "")
+    assert result.err.startswith(f"VM 7: waiting up to 3600 s: RUNNING, Why, 4%\nVM 7: {text}")
+
+
+@pytest.mark.parametrize(("status", "code"), [("done", 0), ("none", 255)])
+def test_a_call_whose_answer_is_lost_is_looked_up(reboot, front_end, refusal, status, code):
+    assert reboot(status, status, answer=refusal("Leader lost")).code == code
+    assert [call[0] for call in front_end.calls].count("one.vm.action") == 1
+
+
+@pytest.mark.parametrize(
+    "case", ["onevm start resume", "onevm delete terminate", "oneimage rm delete"]
+)
+def test_a_familiar_verb_suggests_the_command(run, case):
+    program, typed, meant = case.split()
+    result = run(programs.load(program), typed, 7)
+    assert (result.code, result.err) == (
+        255,
+        f"No such command '{typed}'. Did you mean '{meant}'?\n",
+    )
+
+
+@pytest.mark.parametrize("command", ["poweroff", "terminate", "undeploy", "migrate"])
+def test_the_help_says_that_a_guest_is_forced_off(run, command):
+    assert "forced off" in run(programs.load("onevm"), command, "--help").out
