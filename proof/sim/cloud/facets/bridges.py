@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from oned.agent.errors import Failed
-from oned.agent.facets.bridges import Bridges, Device, Interface
+from oned.agent.facets.bridges import Bridges, Interface
+from oned.agent.formats.ip_listing import Device
 from oned.agent.protocol.links import Tags, Uplink
 from oned.agent.system import Lock
 from proof.sim.cloud.system import SimSystem

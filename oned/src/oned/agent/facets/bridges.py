@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol
 
+from oned.agent.formats.ip_listing import Device
 from oned.agent.protocol.links import Tags, Uplink
 from oned.agent.system import Facet, Lock
 
@@ -24,25 +25,6 @@ class Interface(NamedTuple):
     master: str
     mtu: int
     is_up: bool
-
-
-class Device(NamedTuple):
-    """A network interface's place among the others, and the host's own use of it.
-
-    Attributes:
-        kind: its type in ``ip link``; empty for a physical one.
-        master: the bridge or bond that it is a port of.
-        parent: the interface that it is stacked on, or a veth's peer on this host.
-        vlan: the ID of a VLAN device, else 0.
-        use: describes one address or route of the host on it. Link-local ones do not count.
-    """
-
-    kind: str
-    mtu: int
-    master: str = ""
-    parent: str = ""
-    vlan: int = 0
-    use: str = ""
 
 
 class Bridges(Protocol):

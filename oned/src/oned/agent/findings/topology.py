@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from oned.agent.facets.bridges import Device
+from oned.agent.formats.ip_listing import Device
 from oned.agent.protocol.links import Uplink
 
 _IPV6_MIN_MTU = 1280

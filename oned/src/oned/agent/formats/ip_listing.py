@@ -4,12 +4,29 @@ from __future__ import annotations
 
 import json
 from ipaddress import ip_address, ip_network
-from typing import Any
-
-from oned.agent.facets.bridges import Device
+from typing import Any, NamedTuple
 
 _ZEROCONF_METRIC = 1000
 """The lowest metric of the default routes that avahi and dhcpcd give to unconfigured links."""
+
+
+class Device(NamedTuple):
+    """A network interface's place among the others, and the host's own use of it.
+
+    Attributes:
+        kind: its type in ``ip link``; empty for a physical one.
+        master: the bridge or bond that it is a port of.
+        parent: the interface that it is stacked on, or a veth's peer on this host.
+        vlan: the ID of a VLAN device, else 0.
+        use: describes one address or route of the host on it. Link-local ones do not count.
+    """
+
+    kind: str
+    mtu: int
+    master: str = ""
+    parent: str = ""
+    vlan: int = 0
+    use: str = ""
 
 
 def devices(addresses: str, routes: str) -> dict[str, Device]:

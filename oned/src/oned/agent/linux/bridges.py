@@ -13,8 +13,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.facets.bridges import Bridges, Device, Interface
+from oned.agent.facets.bridges import Bridges, Interface
 from oned.agent.formats import ip_listing
+from oned.agent.formats.ip_listing import Device
 from oned.agent.linux import programs
 from oned.agent.protocol.links import CLOSED_VLAN, Tags, Uplink
 from oned.agent.system import Lock
