@@ -41,8 +41,9 @@ async def test_each_change_is_stored_once_and_reaches_a_log(tmp_path):
 
         async def is_complete():
             texts = [it.read_text() for it in tmp_path.rglob("*.log")]
-            lines = re.findall(r'\{"id":.*"outcome":"success"\}', "\n".join(texts))
-            is_logged = documents(map(json.loads, lines)).keys() >= set(made)
+            lines = re.findall(r'\{"id":.*"outcome":"success".*\n', "\n".join(texts))
+            logged = [json.JSONDecoder().raw_decode(line)[0] for line in lines]
+            is_logged = documents(logged).keys() >= set(made)
             return is_logged and any(it["call"] == "login" for it in await stored())
 
         await write(30)

@@ -253,6 +253,8 @@ def test_guesses_are_slow_and_lock_nobody_out(one, people):
     answers = [attacker("user.info", -1, session=f"alice:{guess}")[1] for guess in range(300)]
     refused = [text for text in answers if "Too many wrong passwords" in text]
     assert len(refused) > 250
+    while "Too many wrong passwords" in attacker("user.info", -1, session="alice:last")[1]:
+        pass  # Once this guess is checked, a whole pause begins.
     # The right one is no better than a wrong one there, and as good as ever elsewhere.
     assert "Too many wrong passwords" in attacker("user.info", -1, session="alice:pw")[1]
     assert one("user.info", -1, session="alice:pw")[0]
