@@ -18,6 +18,7 @@ EXAMPLES = long_inputs.examples(
         "template.allocate 'NAME=new CPU=1 MEMORY=1'; template.dryrun NEW a",
         "vm.action poweroff 0; vm.save 0 a",
         "vm.action poweroff 0; vm.savetemplate 0 a",
+        "vm.action poweroff 0; vm.outcome 0 one.vm.action 0",
         (
             "vm.allocate 'CPU=1 MEMORY=1 CONTEXT=[A=1]' yes;"
             " vm.updateconf NEW 'CONTEXT=[A=2] OS=[ARCH=x86_64] RAW=[TYPE=kvm]' 1"
