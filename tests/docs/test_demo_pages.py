@@ -24,7 +24,7 @@ EXPECTED = {
     "marketplaces": r"IMAGE\n +ID: ",
     "quick-start": r"first +runn",
     "users-and-quotas": r"ann +shop +shop-1",
-    "virtual-machines": r"web-1 +poff",
+    "virtual-machines": r"new state is POWEROFF",
 }
 REPEAT = """
 repeat() {
