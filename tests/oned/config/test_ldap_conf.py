@@ -1,5 +1,8 @@
 """ldap_auth.conf is read as OpenNebula reads it, and mistakes are named."""
 
+import subprocess
+import sys
+
 import pytest
 
 from oned.config import ldap
@@ -58,3 +61,29 @@ def test_errors_name_the_cause_but_no_password(load, rest, cause):
     with pytest.raises(ConfigError, match=cause) as caught:
         load(SERVER + rest)
     assert "hush" not in str(caught.value)
+
+
+FIRST_LOAD_IN_THREADS = """
+import pathlib, sys, threading, yaml
+from oned.config import ldap
+path = pathlib.Path(sys.argv[1])
+other = threading.Thread(target=lambda: print(type(ldap.load(path)).__name__))
+
+def interrupt(frame, _event, _argument):
+    # Let the other thread load the file while this one prepares a struct inside Server.
+    if frame.f_code.co_name == "get_class_annotations" and frame.f_locals["obj"] is ldap.Encryption:
+        sys.setprofile(None)
+        other.start()
+        other.join(0.3)
+
+sys.setprofile(interrupt)
+ldap.load(path)
+other.join()
+"""
+
+
+def test_a_new_process_loads_the_file_in_several_threads(tmp_path):
+    path = tmp_path / "ldap_auth.conf"
+    path.write_text("main:\n  :base: dc=example\n  :encryption: :simple_tls\n:order: [main]\n")
+    command = [sys.executable, "-c", FIRST_LOAD_IN_THREADS, path]
+    assert subprocess.check_output(command, timeout=60) == b"Directories\n"
