@@ -35,8 +35,6 @@ MATCHES_MAX = 4096
 
 _IDENTITY_DRIVERS = frozenset({users.LDAP_DRIVER, users.OIDC_DRIVER, "saml", "ssh", "x509"})
 """Their PASSWORD is a public name or key, which must survive the loss of ``one_key``."""
-_DIGEST = re.compile("[0-9a-f]{40}|[0-9a-f]{64}")
-"""A password's fast hash, which stays behind when only the user's driver is changed."""
 _DRIVER = BodyPath(None, "AUTH_DRIVER")
 _PASSWORD = BodyPath(None, "PASSWORD")
 _USER_ATTRIBUTES = ("TOKEN_PASSWORD", "SSH_PRIVATE_KEY", "SSH_PASSPHRASE", *SUNSTONE_SECRETS)
@@ -119,7 +117,8 @@ def _user(body: str, hide: Hide) -> str:
     driver = _DRIVER.text(body)
     password = _PASSWORD.text(body)
     is_hashed = passwords.is_slow_hash(password) and driver != "server_cipher"  # There it is a key.
-    is_identity = driver in _IDENTITY_DRIVERS and not _DIGEST.fullmatch(password)
+    # A password's digest stays behind when only the user's driver is changed.
+    is_identity = driver in _IDENTITY_DRIVERS and not passwords.is_digest(password)
     if not (is_hashed or is_identity):
         body = _elements(_PASSWORD, body, hide)
     for path in _USER_SECRETS:
