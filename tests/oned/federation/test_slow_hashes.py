@@ -53,7 +53,7 @@ def convert(call):
         password_hashes.convert(draft, [users.by_name(call.reader, "alice")])
 
 
-async def attempt(zone, session, address="office"):
+async def attempt(zone, session, address="client"):
     """Return whether the login works, or None if it is throttled."""
     try:
         return await zone.services.authenticate(session, address) is not None

@@ -45,7 +45,7 @@ async def test_ever_new_sources_of_wrong_passwords_get_one_thread(hasher):
     assert await seconds_for(check(hasher, f"new{n}", "wrong") for n in range(10)) >= 10 * SECONDS
 
 
-@pytest.mark.parametrize("source", ["office", "flood"])
+@pytest.mark.parametrize("source", ["client", "flood"])
 async def test_a_flood_hardly_delays_200_right_passwords(hasher, source):
     for _ in range(500):
         check(hasher, "flood", "wrong", is_doubtful=lambda: True)

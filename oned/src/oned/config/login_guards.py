@@ -53,7 +53,7 @@ OVERRULED_NOTES = frozenset(repeated_item(*label.split("/")) for label in LABELS
 
 
 def fail_closed(values: dict[str, Any], attributes: Template, findings: Findings) -> None:
-    """Tighten each of these settings that ``attributes`` leave unclear, and record a hazard.
+    """Give each misspelt, repeated or invalid login setting a strict value, and record a hazard.
 
     ``values`` has the arguments for ``Config``, and is changed.
     """

@@ -144,7 +144,7 @@ class GuessLimiter:
         return not (looks_generated(secret) and find_token(user, secret))
 
     def _is_guess(self, session: str, reader: Reader) -> bool:
-        """Return True if the session is guessable, and none of its user's tokens, even expired."""
+        """Return True if the session is guessable and matches no valid or expired login token."""
         if not self._is_guessable(session, reader):
             return False
         name, _, secret = session.partition(":")

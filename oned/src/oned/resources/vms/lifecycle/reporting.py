@@ -46,6 +46,6 @@ def note_end(run: Run, operation: Operation, state: State, *, is_committed: bool
 
 
 def note_late_result(run: Run, order: OpenOrder) -> None:
-    """Record the end of a hidden operation, for whose ``order`` the open one has been waiting."""
+    """Add a DONE or FAILED event to ``run`` for the earlier operation that sent ``order``."""
     stage = Stage.FAILED if run.problem else Stage.DONE
     run.events.append(Event(order.operation, order.purpose, stage))
