@@ -6,7 +6,6 @@ A *directory* is a list of LDAP servers that replicate each other.
 from __future__ import annotations
 
 import re
-import threading
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -17,9 +16,6 @@ from oned import textfiles
 from oned.errors import ConfigError
 
 SIZE_MAX = 64 * 1024
-
-_CONVERTING = threading.Lock()
-"""msgspec crashes the process if one thread uses a struct that another is still preparing."""
 
 _NAME = r"(?:[A-Za-z][\w-]*|\d+(?:\.\d+)+)"
 _Name = Annotated[str, Meta(pattern=rf"^{_NAME}(?:;[\w-]+)*$")]
@@ -118,8 +114,7 @@ def load(path: Path) -> Directories:
 
     try:
         document = yaml.safe_load(textfiles.read_text(path, SIZE_MAX))
-        with _CONVERTING:
-            return _directories(msgspec.convert(_without_symbols(document), dict[str, Any]))
+        return _directories(msgspec.convert(_without_symbols(document), dict[str, Any]))
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         raise ConfigError(f"{path}:{mark.line + 1 if mark else 1}: invalid YAML") from None
