@@ -6,7 +6,7 @@ from oned.cli.declare import vm_options
 from oned.cli.declare.parameters import FILE, Flag, Given, TemplateFile, attributes, template_text
 from oned.cli.declare.program import Command, Edit, On
 
-_VECTORS = ("OS", "FEATURES", "INPUT", "GRAPHICS", "VIDEO", "RAW", "CPU_MODEL", "CONTEXT")
+_VECTORS = ("OS", "FEATURES", "INPUT", "GRAPHICS", "VIDEO", "RAW", "CPU_MODEL", "TPM", "CONTEXT")
 
 
 def _size(given: Given) -> str:

@@ -165,6 +165,9 @@ def _vectors(draft: Draft, vm: Vm, name: str, notes: list[str]) -> Iterator[dict
             items["PASSWD"] = ""
         elif name == "CONTEXT" and items:
             items = _context(draft, vm, items, notes)
+            prefix = "sd" if hardware.SCSI_CONTEXT in hardware.section(vm, "OS") else "hd"
+            if hardware.is_q35(vm) and not items.get("TARGET", "").startswith(prefix):
+                items["DEV_PREFIX"] = prefix  # The TARGET alone would suggest the other bus.
         if items := checks.given(items):
             yield items
 

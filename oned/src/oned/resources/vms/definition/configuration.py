@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal_error, unauthorized
+from oned.model.calls.failures import Failure, internal_error, unauthorized
 from oned.model.common import checks, guards, sealing, verbs
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
@@ -18,7 +18,7 @@ from oned.resources.vms.backups import settings as backups
 from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.contextualization import context
-from oned.resources.vms.definition import spec, spellings
+from oned.resources.vms.definition import spec, spellings, tpm_changes
 from oned.resources.vms.lifecycle import Role, Run
 from oned.resources.vms.machine import firmware, hardware, uuids
 from oned.resources.vms.model import Vm
@@ -38,10 +38,24 @@ _IGNORED_SHOWN = 10
 def update(run: Run, given: Template, *, appends: bool) -> None:
     """Apply the machine settings, CONTEXT and BACKUP_CONFIG in ``given`` to ``run.vm``.
 
-    They replace the VM's, or are merged into them if ``appends``. An omitted CONTEXT, BACKUP_CONFIG
-    or guard, such as the console password, stays. Raises ``Failure`` for an invalid or restricted
-    change.
+    They replace the VM's, or are merged into them if ``appends``. An omitted TPM, CONTEXT,
+    BACKUP_CONFIG or guard, such as the console password, stays. A TPM alone changes nothing else.
+    Raises ``Failure`` for an invalid or restricted change. A refused TPM among other settings is
+    only a warning, because clients send a VM's entire TEMPLATE.
     """
+    if set(given.names()) == {"TPM"}:
+        tpm_changes.apply(run, given)
+    else:
+        _update_settings(run, given, appends=appends)
+        try:
+            tpm_changes.apply(run, given)
+        except Failure as failure:
+            run.warn(f"TPM is not changed: {failure.text}")
+    spec.check_size(run.vm)
+
+
+def _update_settings(run: Run, given: Template, *, appends: bool) -> None:
+    """Apply everything in ``given`` but the TPM to ``run.vm``, as ``update`` describes."""
     call = run.call
     vm = run.vm
     old = replace(vm, spec=vm.spec.copy())
@@ -72,11 +86,10 @@ def update(run: Run, given: Template, *, appends: bool) -> None:
     spellings.record(vm, shown, sealing.encrypted_paths(call, Vm.KIND))
     sealing.check_own(call, Vm.KIND, vm.spec, old=old.spec)  # variables may have added a secret
     sealing.seal(run.draft, Vm.KIND, vm.spec, old=old.spec)
-    spec.check_size(vm)
 
 
 def _relevant(run: Run, given: Template, shown: Template) -> Template:
-    """Return the attributes of ``given`` that ``updateconf`` can change, and warn of other changes.
+    """Return the attributes of ``given`` that are in ``_CHECKED``, and warn of ignored changes.
 
     Clients send a VM's entire TEMPLATE, which may have changes meant for other methods. ``shown``
     is the current one. Raises ``Failure`` if ``given`` has only other attributes.
@@ -91,9 +104,9 @@ def _relevant(run: Run, given: Template, shown: Template) -> Template:
     others = [
         name
         for name in given.names()
-        if name not in kept and given.values(name) != shown.values(name)
+        if name not in kept and name != "TPM" and given.values(name) != shown.values(name)
     ]
-    message = f"updateconf changes only {', '.join(_CHECKED)}"
+    message = f"updateconf changes only {', '.join(_CHECKED)}, TPM"
     if given and not kept:
         raise internal_error(f"{message}. See also 'onevm resize' and 'onevm update'")
     if others:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from oned.agent.protocol import Work
+from oned.agent.protocol.devices import TPM_STATE
 from oned.agent.protocol.expectations import Expected
 from oned.agent.protocol.system_snapshots import description_file
 from oned.model.calls.call import Call
@@ -31,6 +32,8 @@ def added(call: Call, vm: Vm, work: Work) -> Work:
     }
     snapshots = (snapshot.get("HYPERVISOR_ID", "") for snapshot in vm.spec.vectors("SNAPSHOT"))
     files = [*firmware.state_files(vm), *map(description_file, snapshots)]
+    if "TPM" in vm.spec and TPM_STATE not in files:  # left by a TPM that was removed
+        files.append(TPM_STATE)
     if context := hardware.section(vm, "CONTEXT"):
         files.append(disks.file_name(context))
     return {**work, "expected": Expected(disks=next_ids, files=files)}

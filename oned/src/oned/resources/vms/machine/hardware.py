@@ -62,12 +62,18 @@ VARIABLES = "UEFI_VARIABLES"
 BOOTED_MACHINE = "BOOTED_MACHINE"
 """The item of OS with the exact machine type of the last boot, such as pc-i440fx-7.2."""
 
+SCSI_CONTEXT = "Q35_SCSI_CONTEXT"
+"""The item of OS that puts the context CD on the bus of ``sd`` disks, if the machine is q35."""
+
 _NEW = "2"
 _IMPORTED = "imported"
 _UEFI_ON_Q35 = "3"
 """As ``_NEW``, but UEFI makes q35 the default machine: RHEL has no firmware for pc."""
 
-INTERNAL_ITEMS = ("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS, VARIABLES, BOOTED_MACHINE)
+INTERNAL_ITEMS = (
+    *("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS),
+    *(VARIABLES, BOOTED_MACHINE, SCSI_CONTEXT),
+)
 """The items of OS that ``resolve`` does not take from a template."""
 
 _CAN_BE_OFF = {

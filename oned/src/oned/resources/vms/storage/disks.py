@@ -12,6 +12,7 @@ from string import ascii_lowercase
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
+from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.datastores import backends
 from oned.resources.images import Image
@@ -47,8 +48,8 @@ def resolve(
     targets.
 
     Their images are acquired, or created for NEW_IMAGE_DS. ``context``, the items of the VM's
-    CONTEXT, gets a DISK_ID and a TARGET in place. Warnings go into ``origin``. Raises ``Failure``
-    for an invalid disk.
+    CONTEXT, gets a DISK_ID and a TARGET in place, and its bus is recorded in OS. Warnings go into
+    ``origin``. Raises ``Failure`` for an invalid disk.
     """
     disks = []
     written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
@@ -62,12 +63,31 @@ def resolve(
     if context is not None:
         context["DISK_ID"] = str(len(disks))
         cdroms.append(context)
+        if draft.call.has(Level.SHARED_FAULTS) and _suits_scsi(vm, context, [*system, *others]):
+            hardware.set_item(vm, "OS", hardware.SCSI_CONTEXT, "YES")
     _assign_targets(vm, [*system, *cdroms, *others])
     for disk in cdroms:
         _check_cdrom(disk)
     for disk in (*system, *others):
         _check_read_only(draft, vm, disk, written[int(disk["DISK_ID"])], origin)
     return disks
+
+
+def _suits_scsi(vm: Vm, context: Mapping[str, str], hard_disks: list[dict[str, str]]) -> bool:
+    """Return True if a new VM's context CD belongs on SCSI rather than SATA, should it run on q35.
+
+    Cloud kernels have no SATA driver, and Windows has none for virtio-scsi. Unless the context has
+    a DEV_PREFIX, an ``hd`` drive or Hyper-V features indicate a guest that reads SATA.
+    """
+    if prefix := context.get("DEV_PREFIX"):
+        return prefix == "sd"
+    is_windows = checks.is_yes(hardware.section(vm, "FEATURES"), "HYPERV")
+    return not is_windows and not any(map(_is_hd, (context, *hard_disks)))
+
+
+def _is_hd(disk: Mapping[str, str]) -> bool:
+    """Return True if a drive's TARGET, or else its DEV_PREFIX, begins with ``hd``."""
+    return (disk.get("TARGET") or disk.get("DEV_PREFIX", "")).startswith("hd")
 
 
 @checks.inside("DISK")
@@ -179,8 +199,20 @@ def bus(vm: Vm, disk: Mapping[str, str]) -> str:
     if hardware.is_arm(vm):
         return "scsi"
     if hardware.is_q35(vm) and (prefix == "hd" or is_cdrom(disk)):
-        return "sata"
-    return "ide" if prefix == "hd" else hardware.effective(vm, "OS").get("SD_DISK_BUS", "scsi")
+        return _sd_bus(vm) if _is_scsi_context(vm, disk) else "sata"
+    return "ide" if prefix == "hd" else _sd_bus(vm)
+
+
+def _sd_bus(vm: Vm) -> str:
+    """Return the bus of the VM's ``sd`` disks: "scsi" or "sata"."""
+    return hardware.effective(vm, "OS").get("SD_DISK_BUS", "scsi")
+
+
+def _is_scsi_context(vm: Vm, disk: Mapping[str, str]) -> bool:
+    """Return True for the context CD of a VM that has the item ``hardware.SCSI_CONTEXT``."""
+    if hardware.SCSI_CONTEXT not in hardware.section(vm, "OS"):
+        return False
+    return disk["DISK_ID"] == hardware.section(vm, "CONTEXT").get("DISK_ID")
 
 
 def check_targets(vm: Vm) -> None:
