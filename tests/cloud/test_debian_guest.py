@@ -21,6 +21,7 @@ import json, subprocess
 commands = {
     "hostname": "hostname",
     "source": "cat /run/cloud-init/cloud-id",
+    "firmware": "test -d /sys/firmware/efi && echo UEFI || echo BIOS",
     "keys": "cat /home/debian/.ssh/authorized_keys",
     "root_mb": "df -m --output=size / | tail -1",
     "loader": "/lib64/ld-linux-x86-64.so.2 --help",
@@ -31,7 +32,10 @@ subprocess.run("systemd-run python3 -m http.server -d /srv 80".split())
 """
 
 
-def test_debian_boots_from_a_grown_disk_and_applies_the_context(lab: Lab, tmp_path: Path) -> None:
+@pytest.mark.parametrize("firmware", ["BIOS", "UEFI"])
+def test_debian_boots_from_a_grown_disk_and_applies_the_context(
+    lab: Lab, tmp_path: Path, firmware: str
+) -> None:
     disk, key = guests.debian(), (lab.ssh_directory / "id_ed25519.pub").read_text().strip()
     with servers.running(tmp_path, lab) as zone:
         cloud = Cloud(zone.client(), lab)
@@ -39,6 +43,7 @@ def test_debian_boots_from_a_grown_disk_and_applies_the_context(lab: Lab, tmp_pa
         template = f"""
             NAME = web-1
             CPU = 1
+            OS = [FIRMWARE = {firmware}]
             MEMORY = {guests.DEBIAN_MEMORY_MB}
             DISK = [IMAGE_ID = {cloud.import_image("debian", disk)}, SIZE = 2048]
             NIC = [NETWORK = {NAME}, MODEL = virtio]
@@ -49,5 +54,6 @@ def test_debian_boots_from_a_grown_disk_and_applies_the_context(lab: Lab, tmp_pa
         cloud.wait_for_vm(vm, State.RUNNING)
         page = guests.wait_for_page(cloud.address(vm), 600)
     assert (page["source"], page["hostname"], page["keys"]) == ("opennebula", "web-1", key)
+    assert page["firmware"] == firmware
     assert int(page["root_mb"]) > 1800
     assert "x86-64-v2 (supported" in page["loader"]
