@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from lab.goprograms import NotBuilt
-from lab.hostlab import guests, packages, processes, records, releases
+from lab.hostlab import guests, older_cpu, packages, processes, records, releases
 from lab.hostlab.layout import Layout
 from lab.hostlab.processes import LabError, run, succeeds
 from lab.processes import wait_until
@@ -113,11 +113,13 @@ class Host:
         return self.pid != 0
 
     def install(self) -> None:
-        """Create the host's disk, unless it has one."""
+        """Create the host's disk, unless it has one. The second host gets an older CPU."""
         if not self._disk.exists():
             new = self._disk.with_suffix(".new")
             key = self._lab.ssh_directory / "id_ed25519"
             run(SOURCE / "host/install", new, self.name, key, _tree(self.debian))
+            if self.name == older_cpu.HOST:
+                older_cpu.install(_tree(self.debian), new)
             new.rename(self._disk)
 
     def heal(self) -> None:
