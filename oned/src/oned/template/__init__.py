@@ -12,6 +12,7 @@ text, xml     parse and write the two forms; ``markup`` limits the size of untru
 types         parse single values; ``ranks`` and ``user_inputs`` parse two special syntaxes
 schema        validates entire templates; ``warnings`` carries the resulting warnings to clients
 apps          builds templates from marketplace apps
+cpu_models    ranks the CPU models that hosts report, for the server and the command lines
 compat        the size limit for objects that were stored above it
 """
 

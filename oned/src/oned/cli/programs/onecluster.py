@@ -24,6 +24,7 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import count, local_time, number, numbered, text
+from oned.template import cpu_models
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -42,6 +43,24 @@ _ACTION = (
 )
 
 
+def _of_hosts(cluster: _Element, tag: str) -> list[_Element]:
+    """Return the element ``tag`` of each of the cluster's hosts that the user may see."""
+    return [
+        element
+        for host in cluster.iterfind("HOST_POOL/HOST")
+        if host.findtext("CLUSTER_ID") == cluster.findtext("ID")
+        for element in host.iterfind(tag)
+    ]
+
+
+def _best_cpu_model(cluster: _Element) -> str | None:
+    """Return the best CPU model that all hosts have; None if it is unknown or a host is hidden."""
+    templates = _of_hosts(cluster, "TEMPLATE")
+    if len(templates) < len(cluster.findall("HOSTS/ID")):
+        return None
+    return cpu_models.best_common(template.findtext for template in templates) or None
+
+
 def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_Element], str | None]:
     """Return a formatter for a cluster's total, occupied or available "CPU" or "MEM" (``kind``).
 
@@ -54,15 +73,10 @@ def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_El
 
         Return None if no host is listed.
         """
-        shares = [
-            host.find("HOST_SHARE")
-            for host in cluster.iterfind("HOST_POOL/HOST")
-            if host.findtext("CLUSTER_ID") == cluster.findtext("ID")
-        ]
+        shares = _of_hosts(cluster, "HOST_SHARE")
         amounts = [
             (number(share, f"TOTAL_{kind}") // unit, number(share, f"{kind}_USAGE") // unit)
             for share in shares
-            if share is not None
         ]
         if not amounts:
             return None
@@ -109,14 +123,17 @@ PROGRAM = Program(
         Section("CLUSTER {ID} INFORMATION", (("ID", text("ID")), ("NAME", text("NAME"))), 18),
         Section(
             "CLUSTER RESOURCES",
-            tuple(
-                (f"{word} {what}", _sum(show, kind, unit))
-                for what, kind, unit in (("CPUs", "CPU", _CORE), ("RAM", "MEM", _GIB))
-                for word, show in (
-                    ("TOTAL", lambda total, _: total),
-                    ("OCCUPIED", lambda _, used: used),
-                    ("AVAILABLE", lambda total, used: total - used),
-                )
+            (
+                *(
+                    (f"{word} {what}", _sum(show, kind, unit))
+                    for what, kind, unit in (("CPUs", "CPU", _CORE), ("RAM", "MEM", _GIB))
+                    for word, show in (
+                        ("TOTAL", lambda total, _: total),
+                        ("OCCUPIED", lambda _, used: used),
+                        ("AVAILABLE", lambda total, used: total - used),
+                    )
+                ),
+                ("BEST CPU MODEL", _best_cpu_model),
             ),
             beside="host",
         ),
