@@ -62,14 +62,14 @@ def devices(zone, name="NIC", noun="vm", oid=0):
     return [{item.tag: item.text or "" for item in node} for node in nodes]
 
 
-def cloud_with(nic, vn_mad="ovswitch", **network):
+def cloud_with(nic, vn_mad="ovswitch", state="RUNNING", **network):
     cloud = Database("6.10")
     cloud.objects["DATASTORE"][1]["TEMPLATE"]["BRIDGE_LIST"] = "store"
     cloud.network("lan", vn_mad=vn_mad)
     stored = cloud.objects["VNET"][0]
     stored["TEMPLATE"].update(network)
     stored.update({key: network[key] for key in ("VLAN_ID", "PHYDEV") if key in network})
-    cloud.vm("web", host=cloud.host("node"), images=[cloud.image("os")], networks=[0])
+    cloud.vm("web", host=cloud.host("node"), images=[cloud.image("os")], networks=[0], state=state)
     edit(spec_of(cloud)["NIC"][0], network | nic)
     return cloud
 
@@ -148,7 +148,10 @@ def test_a_lower_level_refuses_only_an_update_that_erases_an_own_value(imported,
         ({"MTU": None}, {"MTU": 9000}, "has no MTU, but MTU = 9000 after"),
         ({"MTU": 9000}, {}, "one value for the whole network"),
         ({"BRIDGE_CONF": "stp=on"}, {}, "BRIDGE_CONF is not supported"),
-        ({"BRIDGE": "other"}, {}, "stays on BRIDGE other"),
+        ({"BRIDGE": "other"}, {}, "keeps BRIDGE = other"),
+        ({"VN_MAD": "bridge"}, {"vn_mad": "fw"}, "keeps VN_MAD = bridge"),
+        ({"VN_MAD": "802.1Q", "PHYDEV": "eth0"}, {}, "NIC 0 has no VLAN_ID"),
+        ({"SECURITY_GROUPS": None}, {"vn_mad": "fw"}, "all its traffic is blocked"),
         ({"CVLANS": "5"}, {}, "CVLANS needs a VLAN_ID"),
         ({"FILTER": "clean-traffic"}, {}, "needs an IP and a Linux bridge"),
         ({"FILTER_MAC_SPOOFING": "YES"}, {}, "FILTER_MAC_SPOOFING = YES, which driver"),
@@ -191,6 +194,7 @@ def test_the_next_boot_has_the_former_settings_or_a_warning(imported, own):
         <interface><mac address='{nic["MAC"]}'/><model type='virtio'/>
             <filterref filter='clean-traffic'/></interface>
         <video><model type='cirrus'/></video><input bus='ps2'/><sound model='ich6'/>
+        <disk device='disk'><target dev='vdz'/></disk>
     </devices></domain>"""
     activated(zone := imported(cloud))
     domain = next_boot(zone, definition=[former])
@@ -202,3 +206,56 @@ def test_the_next_boot_has_the_former_settings_or_a_warning(imported, own):
     assert "lacks these devices: sound." in Vm.load(zone.database, 0).template.get(
         "TEMPLATE_WARNING"
     )
+
+
+@pytest.mark.parametrize("state", ["RUNNING", "UNDEPLOYED"])
+@pytest.mark.parametrize(
+    ("nic", "network"),
+    [
+        ({}, {"VLAN_TAGGED_ID": "60, 61", "CONF": "keep_empty_bridge=true", "MTU": 0}),
+        ({"INBOUND_AVG_BW": None}, {"INBOUND_AVG_BW": 5}),
+        ({"INBOUND_AVG_BW": 0}, {"INBOUND_AVG_BW": 5}),
+        ({}, {"VLAN_ID": "", "PHYDEV": "", "OUTER_VLAN_ID": ""}),
+        ({"SECURITY_GROUPS": "0,7,8", "MODEL": "E1000"}, {}),
+        ({"SECURITY_GROUPS": ""}, {"vn_mad": "fw"}),
+        ({"VN_MAD": "802.1Q", "PHYDEV": "eth0", "VLAN_ID": 7}, {"vn_mad": "bridge"}),
+        ({"AR_ID": 5}, {}),
+    ],
+)
+def test_what_later_changes_left_in_a_nic_is_kept_or_named(imported, nic, network, state):
+    cloud = cloud_with(nic, state=state, **network)
+    cloud.objects["VNET"][0]["TEMPLATE"]["VNET_UPDATE"] = {"MTU": ""}
+    old = {key: str(value) for key, value in spec_of(cloud)["NIC"][0].items()}
+    update(zone := running(imported(cloud)), "OUTBOUND_AVG_BW = 123")
+    (new,) = devices(zone)
+    assert new.pop("OUTBOUND_AVG_BW") == "123"
+    for key in {*old, *new} - BOOKKEEPING:
+        if old.get(key, "") != new.get(key, ""):
+            assert (f"{key} = {new[key]}" if key in new else f"no {key}") in str(
+                zone.findings("note")
+            )
+    zone.call("vm.recover", 0, 5)
+    assert zone.texts("vn", 0, "USED_LEASES") == ["0"]
+
+
+def test_a_resized_persistent_disk_has_its_new_original_size_named(imported):
+    cloud = cloud_with({})
+    cloud.objects["IMAGE"][0].update(PERSISTENT=1, SIZE=90)
+    resized = {"SIZE": 90, "ORIGINAL_SIZE": 50}
+    edit(spec_of(cloud)["DISK"][0], {"PERSISTENT": "YES", "CLONE": "NO", **resized})
+    zone = running(imported(cloud))
+    assert devices(zone, "DISK")[0]["ORIGINAL_SIZE"] == "90"
+    assert "ORIGINAL_SIZE = 90" in str(zone.findings("note"))
+
+
+def test_a_finding_hides_the_key_of_ceph():
+    assert vm_devices._listed({"CEPH_KEY": "secret"}, ["CEPH_KEY"]) == "CEPH_KEY = ***"
+
+
+def test_templates_with_a_filter_are_named(imported):
+    cloud = cloud_with({})
+    filtered = {"FILTER": "clean-traffic"}
+    cloud.add("VMTEMPLATE", "vm", REGTIME=1, TEMPLATE={"NIC": [filtered]})
+    cloud.add("VNTEMPLATE", "network", REGTIME=1, TEMPLATE=filtered)
+    cloud.add("VNTEMPLATE", "range", REGTIME=1, TEMPLATE={"AR": [filtered]})
+    assert str(imported(cloud).findings("note")).count("FILTER is not supported") == 3

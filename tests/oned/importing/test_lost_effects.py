@@ -77,7 +77,8 @@ def test_custom_probes_and_their_dependents_are_named(imported, cloud, tmp_path)
     rank = 'FREE_CPU / 2.5 - RUNNING_VMS + GPUS - "/HOST/MONITORING/HEAT"'
     cloud.add("VMTEMPLATE", "ranked", REGTIME=1, TEMPLATE={"SCHED_RANK": rank})
     zone = imported(cloud, old_config=old)
-    (probe,) = advice(zone, "SETTING")
+    probe, shipped = sorted(advice(zone, "SETTING"), key=lambda text: "your edits" in text)
+    assert "your edits" in shipped
     assert "host/system/gpus.sh" in probe
     gpus, heat = advice(zone, "HOST_ATTRIBUTE")
     assert re.match(r"GPUS: .*: VM 0, template 0\.", gpus)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from oned.errors import TemplateError
 from oned.importing import service_documents
 from oned.importing.bodies import Element
-from oned.importing.steps import vm_attributes
+from oned.importing.steps import networks, vm_attributes
 from oned.importing.workspace import Workspace
+from oned.model.calls.failures import Failure
 from oned.resources.documents import Document
-from oned.resources.networks.drivers import VN_MAD
+from oned.resources.networks import attributes
 from oned.resources.templates.network_templates import NetworkTemplate
 from oned.resources.templates.vm_templates import VmTemplate
 
@@ -34,9 +35,13 @@ def convert(space: Workspace) -> None:
         space.store(source)
 
     def network_template(source: NetworkTemplate, _element: Element) -> None:
-        """Report a network template's unsupported VN_MAD, and store it unchanged."""
-        if (driver := source.template.get("VN_MAD")) and not VN_MAD.read(driver, ""):
-            space.note(source, f"VN_MAD {driver} is not supported", _EDIT)
+        """Report a network template's first unsupported attribute, and store it unchanged."""
+        try:
+            networks.check_values(attributes.NETWORK, source.template)
+            for address_range in source.template.vectors("AR"):
+                networks.check_values(attributes.RANGE, address_range)
+        except Failure as failure:
+            space.note(source, failure.text, _EDIT)
         space.store(source)
 
     space.each(Document, document)

@@ -15,6 +15,7 @@ from oned.resources.networks.drivers import OVS_FILTERING
 from oned.resources.networks.model import RESERVATIONS, Network
 from oned.resources.secgroups import rules
 from oned.resources.secgroups.model import SecurityGroup
+from oned.template.schema import Schema
 
 _READY = "1"
 _CHANGE = "Change it with 'onevnet update' or 'onevnet updatear', or move its VMs and delete it."
@@ -84,22 +85,23 @@ def _check(network: Network) -> None:
 
     Those that only guests read stay unchecked.
     """
-    values = {name: network.template.get(name) for name in attributes.NETWORK.fields}
-    checks.validate(
-        attributes.NETWORK,
-        checks.given(values | {"VN_MAD": network.vn_mad}, without=attributes.GUEST),
-    )
+    values = network.template.pick(attributes.NETWORK.fields)
+    check_values(attributes.NETWORK, values | {"VN_MAD": network.vn_mad})
     for address_range in network.ranges:
         with checks.within(f"Address range {address_range.id}"):
-            known = {
-                key: value
-                for key, value in address_range.attributes.items()
-                if key in attributes.RANGE.fields
-            }
-            checks.validate(attributes.RANGE, checks.given(known, without=attributes.GUEST))
+            check_values(attributes.RANGE, address_range.attributes)
     checks.required({"VN_MAD": network.vn_mad}, "VN_MAD", attributes.NETWORK.fields["VN_MAD"])  # type: ignore[arg-type]
     for link in links.by_range(network).values():
         links.check(link)
+
+
+def check_values(schema: Schema, values: checks.Values) -> None:
+    """Raise ``Failure`` if ``schema`` refuses an attribute of a network or an address range.
+
+    Unknown attributes, and those that only guests read, are not checked.
+    """
+    known = {name: values.get(name, "") for name in schema.fields}
+    checks.validate(schema, checks.given(known, without=attributes.GUEST))
 
 
 def _note_lost_filters(space: Workspace, network: Network) -> None:

@@ -27,7 +27,6 @@ from oned.resources.vms.capacity import demand
 from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files
-from oned.template import Vector
 
 _STEADY = (
     *(State.PENDING, State.HOLD, State.RUNNING, State.UNKNOWN, State.POWEROFF, State.SUSPENDED),
@@ -93,7 +92,7 @@ class VmConverter:
             if is_done := vm.state == State.DONE.value[0]:
                 vm.sched_actions = set()
             else:
-                disks = self._check(space, vm)
+                originals = self._check(space, vm)
             yield
             history.convert(space, draft, vm, rows.history)
             yield
@@ -102,14 +101,14 @@ class VmConverter:
             yield
             if not (is_done or vm.read_only):
                 vm_devices.derive_nics(space, vm)
-                vm_devices.check_disks(space, vm, disks)
+                vm_devices.report_changes(space, vm, originals)
             yield
             space.store(vm, draft)
 
-    def _check(self, space: Workspace, vm: Vm) -> list[Vector]:
+    def _check(self, space: Workspace, vm: Vm) -> dict[str, list[vm_devices.Items]]:
         """Normalize the state and attributes of a VM that is not DONE, and report its problems.
 
-        Return its DISKs as they were before missing and outdated items were set. Raise
+        Return its disks and NICs as they were before missing and outdated items were set. Raise
         ``ValueError`` if its state needs a history record, and it has none.
         """
         _check_state(space, vm)
@@ -127,7 +126,7 @@ class VmConverter:
                 space.note(vm, fault.text, "The VM works without it.")
         for problem in vm_attributes.template_faults(vm.template, vectors=False):
             space.note(vm, f"In its USER_TEMPLATE, {problem}", "It is kept, but has no effect.")
-        disks = vm.spec.vectors("DISK")
+        originals = vm_devices.listing(vm)
         imported.update(vm, space.view)
         for problem, action in imported.obstacles(vm, space.view):
             space.unsupported(vm, problem, action)
@@ -137,7 +136,7 @@ class VmConverter:
             space.note(vm, _TPM_PROBLEM, _TPM_ACTION)
         for problem in () if vm.read_only else backup_settings.fall_back(vm):
             space.note(vm, problem, "Check that its backup datastore has room for full backups.")
-        return disks
+        return originals
 
     def _book_resources(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         """Record the images, leases, groups, host, scheduled actions and quota that a VM uses.

@@ -26,24 +26,39 @@ from oned.resources.vms.network import nic_links, own_links, security
 Items = Mapping[str, str]
 _Notes = Iterator[tuple[str, str]]
 
+_NICS = ("NIC", "NIC_ALIAS", "PCI")
+_SETTINGS = (*links.LIVE, *BANDWIDTH_LIMITS)
 _MARKS = (nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK)
-"""In OpenNebula, any user could write these items."""
+"""OneZone's own items in a NIC. They are discarded, since any OpenNebula user could write them."""
+_BOOKKEEPING = {*_MARKS, "VROUTER_AR_ID", "VROUTER_NIC_ID", "VROUTER_UNCOUNTED"}
+_BOOKKEEPING |= {"NAME", "RBD_NAME", "LV_NAME", "VOLUME_TYPE"}
+"""Items that the import adds to NICs and disks without reporting them."""
 _NEW_NETWORK = (
     "If it needs other settings than its network's, attach it to a network that has them."
 )
+_SET_LIMIT = "Set its own limits with 'onevm nic-update'. 0 means no limit."
 _NOT_COPIED = "A new NIC or a copy of the VM gets only the network's settings."
 
 
+def listing(vm: Vm) -> dict[str, list[Items]]:
+    """Return the VM's current DISK, NIC and NIC_ALIAS attributes, by attribute name."""
+    return {name: [*vm.spec.vectors(name)] for name in ("DISK", "NIC", "NIC_ALIAS")}
+
+
 def derive_nics(space: Workspace, vm: Vm) -> None:
-    """Mark the own bandwidth limits of a VM's NICs, aliases and PCI NICs, and report each setting
-    that differs from its network's.
+    """Prepare a VM's NICs, aliases and PCI NICs for updates of their networks.
+
+    Rewrite their link settings in canonical form, and mark their own bandwidth limits. Report each
+    setting that differs from its network's.
     """
-    for name in ("NIC", "NIC_ALIAS", "PCI"):
+    for name in _NICS:
         stored = [dict(device) for device in vm.spec.vectors(name)]
         devices = [{key: nic[key] for key in nic if key not in _MARKS} for nic in stored]
         for nic in devices:
             if not (link := _link(space, nic)):
                 continue
+            for key in filter(nic.__contains__, _SETTINGS):
+                nic[key] = own_links.value(nic, key) or nic[key]
             if limits := _own_limits(nic, link):
                 nic.update(nic_links.own_limits(nic, limits))
             notes = list(_differences(nic, link, hardware.section(vm, "NIC_DEFAULT")))
@@ -78,22 +93,25 @@ def _differences(nic: Items, link: Items, defaults: Items) -> _Notes:
     if own := own_links.differing(nic, link):
         yield f"keeps its own {_listed(nic, own)} when its network is updated", _NOT_COPIED
     derived = nic_links.relinked(nic, link, defaults, own)
-    for key in (*links.LIVE, *BANDWIDTH_LIMITS):
-        if nic.get(key) != derived.get(key) and own_links.value(nic, key) != derived.get(key, ""):
+    for key in _SETTINGS:
+        if nic.get(key, "") != derived.get(key, ""):
             change = f"has {_listed(nic, [key])}, but {_listed(derived, [key])}"
-            yield f"{change} after the next update of its network", _NEW_NETWORK
+            action = _SET_LIMIT if key in BANDWIDTH_LIMITS else _NEW_NETWORK
+            yield f"{change} after the next update of its network", action
     directions = tuple(nic.get(nic_links.OWN_LIMITS, "").split())
     inherited = [key for key in BANDWIDTH_LIMITS if key in link and nic.get(key) == link[key]]
     if frozen := [key for key in inherited if key.startswith(directions)]:
         problem = f"has its own limit beside {_listed(nic, frozen)}"
-        yield f"{problem}, which no longer follows its network", "Use 'onevm nic-update'."
+        yield f"{problem}, which no longer follows its network", _SET_LIMIT
 
 
 def _bridge_notes(nic: Items, link: Items) -> _Notes:
     """Yield (problem, remedy) for a NIC's settings that conflict with its driver or its bridge."""
-    if nic["BRIDGE"] != link["BRIDGE"]:
-        problem = f"stays on BRIDGE {nic['BRIDGE']}, while its network has {link['BRIDGE']}"
-        yield f"{problem}, so changes of VLAN, PHYDEV and MTU skip it", "Attach it again."
+    if fixed := [key for key in ("VN_MAD", "BRIDGE") if nic[key] != link[key]]:
+        problem = f"keeps {_listed(nic, fixed)}, while its network has {_listed(link, fixed)}"
+        if not nic_links.follows(nic, link):
+            problem += ", so changes of VLAN, PHYDEV and MTU skip it"
+        yield problem, "Detach it, and attach it again."
     own = own_links.differing(nic, link)
     if not own and nic_links.OWN_LIMITS not in nic:
         return
@@ -117,6 +135,9 @@ def _filter_notes(vm: Vm, nic: Items) -> _Notes:
         yield f"keeps FILTER = {name}", action
     elif nic.get("FILTER"):
         yield f"has {_listed(nic, ['FILTER'])}, which needs an IP and a Linux bridge", NO_ACTION
+    if filtering.is_filtered(nic) and not filtering.group_ids(nic):
+        # OpenNebula allows all traffic if the item is missing.
+        yield "has no SECURITY_GROUPS, so all its traffic is blocked", "Use 'onevm sg-attach'."
     wanted = [key for key in filtering.FILTERS if checks.is_yes(nic, key)]
     if wanted and not filtering.is_filtered(nic):
         problem = f"has {_listed(nic, wanted)}, which driver {filtering.driver_of(nic)} ignores"
@@ -127,24 +148,28 @@ def _filter_notes(vm: Vm, nic: Items) -> _Notes:
             yield f"{problem} of another BRIDGE or VLAN_ID", "Replace the alias with a NIC."
 
 
-def check_disks(space: Workspace, vm: Vm, originals: Sequence[Items]) -> None:
-    """Report the DISK items that import and adoption change, and those that a boot would refuse.
+def report_changes(space: Workspace, vm: Vm, originals: Mapping[str, Sequence[Items]]) -> None:
+    """Report the items of disks and NICs that the import or the activation adds, changes or drops.
 
-    ``originals`` are the VM's DISKs before the import completed them.
+    ``originals`` is the VM's ``listing`` before the import. Also report each disk that the next
+    boot would refuse.
     """
-    disks: Sequence[Items] = vm.spec.vectors("DISK")
+    devices = listing(vm)
     if imported.is_deployed(vm):
-        disks = imported.bound_disks(vm, space.view)
-    for original, disk in zip(originals, disks, strict=True):
-        place = f"DISK {disk['DISK_ID']}"
-        if changed := [key for key, text in original.items() if text != disk.get(key, "")]:
-            change = f"{_listed(disk, changed)} instead of {_listed(original, changed)}"
-            space.note(vm, f"{place} gets {change}")
+        devices["DISK"] = [*imported.bound_disks(vm, space.view)]
+    for name, vectors in devices.items():
+        for old, new in zip(originals[name], vectors, strict=True):
+            differing = {key for key, text in old.items() ^ new.items() if text}
+            if keys := sorted(differing - (_BOOKKEEPING - old.keys())):
+                number = new.get("DISK_ID" if name == "DISK" else "NIC_ID")
+                change = f"{_listed(new, keys)} instead of {_listed(old, keys)}"
+                space.note(vm, f"{name} {number} gets {change}")
+    for disk in devices["DISK"]:
         try:
             domain.check_disk(vm, disk)
         except Failure as failure:
             action = "Correct it with 'onedb update-body vm' before its next boot."
-            space.note(vm, f"{place}: {failure.text}", action)
+            space.note(vm, f"DISK {disk['DISK_ID']}: {failure.text}", action)
 
 
 def derive_router_nic(space: Workspace, router: VirtualRouter, nic: Items) -> dict[str, str]:
@@ -167,5 +192,10 @@ def derive_router_nic(space: Workspace, router: VirtualRouter, nic: Items) -> di
 
 
 def _listed(items: Items, keys: Iterable[str]) -> str:
-    """Return the items ``keys`` as text for a finding, such as "MTU = 1400, no VLAN_ID"."""
+    """Return the items ``keys`` as text for a finding, such as "MTU = 1400, no VLAN_ID".
+
+    The value of CEPH_KEY, which is a secret, is hidden.
+    """
+    if items.get("CEPH_KEY"):
+        items = {**items, "CEPH_KEY": "***"}
     return ", ".join(f"{key} = {items[key]}" if items.get(key) else f"no {key}" for key in keys)

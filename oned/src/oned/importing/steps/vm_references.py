@@ -130,7 +130,7 @@ class References:
 
     def _nics(self, vm: Vm, leases: Leases) -> None:
         """Record the leases of the VM's NICs and aliases, and report those whose address range is
-        gone.
+        gone. If another range has such an address, the NIC's AR_ID is changed to that range.
 
         The VM becomes read-only if a NIC has an unsupported driver or network. So it does if a NIC
         has no network, unless its NETWORK_MODE is auto.
@@ -149,6 +149,8 @@ class References:
                 continue
             if lease := leases.find(nic):
                 self._uses.leases.append(lease)
+                if nic.get("AR_ID") not in (None, str(lease[1])):
+                    _move_to_range(vm, nic, lease[1])
             else:
                 space.note(vm, f"The address range of NIC {nic['NIC_ID']} no longer exists")
 
@@ -174,3 +176,11 @@ class References:
         if member and member.group_id in self._space.held(VmGroup):
             host_id = vm.current_history.hid if vm.lifecycle_state.is_on_host else NOWHERE
             self._draft.put(MEMBERS, member._replace(host_id=host_id))
+
+
+def _move_to_range(vm: Vm, nic: Mapping[str, str], range_id: int) -> None:
+    """Set AR_ID in the VM's NIC, alias or PCI NIC ``nic``, so that its lease can be released."""
+    moved = {**nic, "AR_ID": str(range_id)}
+    for name in ("NIC", "NIC_ALIAS", "PCI"):
+        devices = [moved if device == nic else dict(device) for device in vm.spec.vectors(name)]
+        bodies.replace(vm.spec, name, devices)

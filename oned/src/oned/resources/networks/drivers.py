@@ -39,6 +39,10 @@ class Driver(NamedTuple):
             limits[self.uplink_id] = VNI_MAX if self.uplink == "vxlan" else VLAN_MAX
         return limits
 
+    def is_compatible(self, other: Driver) -> bool:
+        """Return True if both drivers use the same type of bridge and the same kinds of IDs."""
+        return (self.bridge_type, self.ids) == (other.bridge_type, other.ids)
+
 
 DRIVERS = {
     "dummy": Driver(),

@@ -310,9 +310,7 @@ def _update_vms(
     """
     pairs = [(before[key], after[key]) for key in after if key in before]
     for old, new in pairs:
-        first = DRIVERS[old["VN_MAD"]]
-        second = DRIVERS[new["VN_MAD"]]
-        if first.ids != second.ids or first.bridge_type != second.bridge_type:
+        if not DRIVERS[old["VN_MAD"]].is_compatible(DRIVERS[new["VN_MAD"]]):
             if updates.vms_of(draft.call, network):
                 raise internal_error(
                     f"VN_MAD cannot change from {old['VN_MAD']} to {new['VN_MAD']} while VMs use"

@@ -20,6 +20,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore, backends
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
+from oned.resources.networks.drivers import DRIVERS, Driver
 from oned.resources.vms.adoption import imported_devices, imported_disks, imported_hardware
 from oned.resources.vms.domain import cpu
 from oned.resources.vms.machine import firmware, hardware
@@ -92,6 +93,8 @@ def bound_disks(vm: Vm, view: View) -> list[dict[str, str]]:
         imported_disks.bind(disk, vm.oid, image, home, system)
         if image is None:
             backends.of_disk(disk).join(disk, bound)
+        elif "PERSISTENT" in disk:  # The size to restore if the disk is not saved.
+            disk["ORIGINAL_SIZE"] = str(image.size)
         bound.append(checks.given(disk))
     return bound
 
@@ -106,7 +109,9 @@ def obstacles(vm: Vm, view: View | None = None) -> Iterator[tuple[str, str]]:
     nics = [it for it in vm.spec.vectors("NIC") if "NETWORK_ID" in it]
     for name, vectors in (("DISK", vm.spec.vectors("DISK")), ("NIC", nics)):
         for items in vectors:
-            if missing := [key for key in _REQUIRED[name] if key not in items]:
+            driver = DRIVERS.get(items.get("VN_MAD", ""), Driver())
+            of_uplink = ("PHYDEV", driver.uplink_id) if driver.uplink else ()
+            if missing := [key for key in (*_REQUIRED[name], *of_uplink) if key not in items]:
                 problem = f"{name} {items[f'{name}_ID']} has no {missing[0]}"
                 yield problem, "Add it with 'onedb update-body vm'."
     if vm.lifecycle_state in _WITH_MEMORY and any("TARGET" not in it for it in nics):
@@ -167,15 +172,14 @@ def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
 def _update_image(draft: Draft, vm: Vm, disk: dict[str, str]) -> None:
     """Copy a persistent disk's format, size and snapshots to its image.
 
-    In OneZone these agree at all times. The DISK keeps the image's former size and next snapshot ID
-    as ORIGINAL_SIZE and ORIGINAL_NEXT_SNAPSHOT.
+    In OneZone these agree at all times. The DISK keeps the image's former next snapshot ID as
+    ORIGINAL_NEXT_SNAPSHOT.
     """
     disk_id = int(disk["DISK_ID"])
     image = draft.edit(Image, int(disk["IMAGE_ID"]))
     if not backends.of_disk(disk).only_format:  # Otherwise it is converted on its way back.
         image.format = disk.get("FORMAT", image.format)
-    original = {"ORIGINAL_NEXT_SNAPSHOT": str(image.snapshots.next_id or "")}
-    records.edit(vm, "DISK", disk_id, ORIGINAL_SIZE=str(image.size), **original)
+    records.edit(vm, "DISK", disk_id, ORIGINAL_NEXT_SNAPSHOT=str(image.snapshots.next_id or ""))
     records.set_size(draft, vm, disk_id, int(disk["SIZE"]))
     if disk_id in vm.snapshots:
         records.set_tree(draft, vm, disk_id, vm.snapshots[disk_id])

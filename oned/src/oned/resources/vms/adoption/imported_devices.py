@@ -40,6 +40,8 @@ _PATHS = {
 
 _IMPLICIT = ("emulator", "controller", "console", "audio", "video", "memballoon")
 """libvirt adds these devices by itself."""
+_DETACHABLE = ("disk", "interface", "hostdev")
+"""The domain of a VM that is off still has those that were detached after its last boot."""
 
 
 def keep(draft: Draft, vm: Vm, former: Node) -> None:
@@ -93,9 +95,11 @@ def _settings(root: Node, name: str, device: Mapping[str, str]) -> dict[str, str
 
 
 def _kinds(root: Node) -> Counter[str]:
-    """Count a domain's devices by their tag, except those that libvirt or the chipset provides."""
+    """Count a domain's devices by their tag, except implicit, built-in and detachable ones."""
     return Counter(
         str(node.tag)
         for node in root.iterfind("devices/*")
-        if node.tag not in _IMPLICIT and node.get("bus") != "ps2" and node.get("model") != "itco"
+        if node.tag not in (*_IMPLICIT, *_DETACHABLE)
+        and node.get("bus") != "ps2"
+        and node.get("model") != "itco"
     )

@@ -103,8 +103,8 @@ def relinked(nic: Items, link: Items, defaults: Items, own: Collection[str]) -> 
     """Return a copy of a NIC, alias or PCI NIC with the settings of ``link``, except for ``own``.
 
     ``defaults`` is the VM's NIC_DEFAULT. The NIC also keeps its bridge and its own bandwidth
-    limits. If ``link`` has another bridge, only limits and Open vSwitch filtering are updated. A
-    PCI NIC gets only VLAN_ID.
+    limits. If ``link`` has another bridge or kind of driver, only limits and Open vSwitch filtering
+    are updated. A PCI NIC gets only VLAN_ID.
     """
     if "PCI_ID" in nic:
         if "VLAN_ID" in own or nic.get("VLAN_ID") == link.get("VLAN_ID"):
@@ -118,10 +118,20 @@ def relinked(nic: Items, link: Items, defaults: Items, own: Collection[str]) -> 
         key: value for key, value in limits.items() if _direction(key) not in own_directions
     }
     items[OVS_FILTERING] = link.get(OVS_FILTERING, "")
-    if link["BRIDGE"] == nic.get("BRIDGE"):
+    if follows(nic, link):
         items |= {key: link.get(key, "") for key in (*links.LIVE, VERSION) if key not in own}
         items[OWN_LINK] = " ".join(own)
     return checks.given(items)
+
+
+def follows(nic: Items, link: Items) -> bool:
+    """Return True if a NIC has the bridge of ``link``, and a driver that uses the same VLAN IDs.
+
+    OpenNebula lets a network change to any driver, while its NICs keep the former one.
+    """
+    driver = DRIVERS[link["VN_MAD"]]
+    own_driver = DRIVERS.get(nic.get("VN_MAD", ""), driver)
+    return link["BRIDGE"] == nic.get("BRIDGE") and driver.is_compatible(own_driver)
 
 
 def link(nic: Items) -> Link | None:

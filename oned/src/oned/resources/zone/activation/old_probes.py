@@ -26,12 +26,23 @@ _SHIPPED = {
 
 
 def of_scripts(paths: Iterable[str]) -> Iterator[Concern]:
-    """Yield a concern for each probe in ``paths`` whose name is not one that OpenNebula ships."""
+    """Yield a concern for each probe in ``paths`` whose name is not one that OpenNebula ships.
+
+    If ``paths`` also has OpenNebula's own probes, a last concern says that edits are not detected.
+    """
+    has_shipped = False
     for path in sorted(set(paths)):
         folder, _, name = path.partition("-probes.d/")[2].rpartition("/")
-        if name not in _SHIPPED.get(folder, ()):
+        if name in _SHIPPED.get(folder, ()):
+            has_shipped = True
+        else:
             command = "onevm" if folder.startswith("vm/") else "onehost"
             yield Concern(
                 f"The probe {path} will no longer run, so its attributes are not refreshed",
                 f"Run it from a timer, and pass its output to '{command} update --append'.",
             )
+    if has_shipped:
+        yield Concern(
+            "OpenNebula's own probes will no longer run, and were not checked for your edits",
+            "If you have added attributes to one, set them with 'onehost update --append'.",
+        )
