@@ -86,6 +86,7 @@ def _prepare(verb: str, debian: tuple[int, ...]) -> None:
             packages.install()
             guests.build()
             guests.build(guests.INSTALLER_SOURCE)
+            guests.build(guests.WRITER_SOURCE)
             for release in debian:
                 hosts.build(release)
         case "prepare-debian":

@@ -22,6 +22,7 @@ SOURCE = Path(__file__).resolve().parent / "guest"
 DEBIAN_SOURCE = SOURCE.with_name("debian")
 UEFI_SOURCE = SOURCE.with_name("uefi")
 INSTALLER_SOURCE = SOURCE.with_name("installer")
+WRITER_SOURCE = SOURCE.with_name("writer")
 CACHE = goprograms.CACHE.parent / "hostlab"
 LINUX_MEMORY_MB = 128
 TINY_MEMORY_MB = 16
@@ -39,6 +40,11 @@ def linux() -> Path:
 def tiny() -> Path:
     """A raw image of 1 MiB that counts its boots and obeys the power button."""
     return _built("tiny.raw")
+
+
+def writer(*, heavy: bool = False) -> Path:
+    """A tiny guest that writes a sector 18 times a second; if ``heavy``, 4.5 MiB/s on 16 MiB."""
+    return _built("heavy-writer.raw" if heavy else "writer.raw", WRITER_SOURCE)
 
 
 def installer() -> Path:

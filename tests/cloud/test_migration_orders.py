@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+import re
+from collections.abc import AsyncIterator, Iterator
 from contextlib import closing
 
 import pytest
 
-from lab.hostlab.lab import Lab
+from lab.cloudlab import writers
+from lab.hostlab import guests
+from lab.hostlab.lab import Host, Lab
 from oned.agent.protocol import Order, Result
 from oned.controller.drivers.interface import Connection
 from oned.controller.drivers.ssh.driver import SshDriver
@@ -18,6 +21,7 @@ from tests.cloud.contract_hosts import do, send, until
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
 DISK = {"name": "disk.0", "source": None, "format": "raw", "size_mb": 1, "filesystem": ""}
+EMULATOR = "<emulator>/etc/libvirt/qemu-migratable</emulator>"
 RESTLESS = bytes.fromhex(
     "fb 31c0 8ed8 66b800001000 670f0138 66678900 660500100000 663d00003000 72ea f4 ebe1"
 )
@@ -29,22 +33,22 @@ It drops each page from the TLB first, or the emulator would notice only the fir
 
 
 class Move:
-    """A VM that runs on the first host, with a blank disk waiting on the second."""
+    """A writing guest that runs on the first host, with a blank disk waiting on the second."""
 
     def __init__(self, lab: Lab, source: Connection, target: Connection) -> None:
         self.vm, self.source, self.target = Vm(), source, target
         self.here, self.there = lab.hosts
 
-    async def prepare(self, image: str) -> None:
+    async def prepare(self, image: str, code: bytes) -> None:
         vm = self.vm
         await do(self.source, vm.prepare(image))
         with self.here.path(vm.disk).open("r+b") as disk:
-            disk.write(RESTLESS)
+            disk.write(code)
             disk.seek(1 << 20)
-            disk.write(b"data" * (10 << 20))
+            disk.write((bytes(8) + b"data" * 16382) * 640)  # Each 64 KiB is an empty slot.
         boot = vm.boot()
         console = "<graphics type='vnc' port='5910' passwd='secret'/></devices>"
-        boot["work"]["xml"] = boot["work"]["xml"].replace("</devices>", console)
+        boot["work"]["xml"] = boot["work"]["xml"].replace("</devices>", EMULATOR + console)
         await do(self.source, boot)
         source = {"host": self.here.name, "path": vm.directory}
         files = {"source": source, "copies": [], "blanks": [DISK], "is_patient": False}
@@ -54,21 +58,41 @@ class Move:
         target = {"host": self.there.name, "path": self.vm.directory}
         return self.vm.order(action, migration="m", target=target, mirrors={"vda": DISK}, port=port)
 
-    async def begin_slowly(self) -> asyncio.Task[Result]:
+    async def begin_slowly(self, seconds: int = 600) -> asyncio.Task[Result]:
         self.here.virsh("migrate-setspeed", self.vm.domain, "2")
         lines: list[str] = []
-        sending = send(self.source, self.order("send"), lines)
+        sending = send(self.source, self.order("send") | {"timeout_seconds": seconds}, lines)
         await until(lambda: "of 41 MiB left" in "".join(lines) or sending.done())
         return sending
 
+    def check_writes(self, host: Host, path: str = "") -> None:
+        writers.check_tiny(host.path(path or self.vm.disk))
+
 
 @pytest.fixture
-async def move(lab: Lab, tiny_image: str) -> AsyncIterator[Move]:
+def code(request: pytest.FixtureRequest) -> bytes:
+    kind = getattr(request, "param", "light")
+    return RESTLESS if kind == "restless" else guests.writer(heavy=kind == "heavy").read_bytes()
+
+
+@pytest.fixture
+def slow_link(lab: Lab) -> Iterator[None]:
+    """Limit what the first host sends to 2 MB/s, which is less than the heavy writer writes."""
+    limit = "root tbf rate 16mbit burst 128k latency 50ms"
+    for link in ("eth0", "eth1"):
+        lab.hosts[0].run(*f"tc qdisc add dev {link} {limit}".split(), user="root")
+    yield
+    for link in ("eth0", "eth1"):
+        lab.hosts[0].run(*f"tc qdisc del dev {link} root".split(), user="root")
+
+
+@pytest.fixture
+async def move(lab: Lab, tiny_image: str, code: bytes) -> AsyncIterator[Move]:
     driver, token = SshDriver(lab.ssh_directory), {"history": "zone", "term": 1}
     source, target = [await driver.connect(host.address, token) for host in lab.hosts]
     with closing(source), closing(target):
         move = Move(lab, source, target)
-        await move.prepare(tiny_image)
+        await move.prepare(tiny_image, code)
         yield move
         lab.heal_links()
         for connection in (source, target):
@@ -84,6 +108,33 @@ async def test_the_source_resumes_the_guest_on_the_target(move: Move) -> None:
     assert "passwd='secret'" in xml
     assert move.there.path(vm.disk).read_bytes()[-8:] == b"datadata"
     assert await send(move.source, move.order("recall")) == moved
+    move.check_writes(move.there)
+
+
+@pytest.mark.usefixtures("slow_link")
+@pytest.mark.parametrize("code", ["heavy"], indirect=True)
+async def test_a_guest_that_outwrites_the_link_moves_despite_the_timeout(move: Move) -> None:
+    order, lines = move.order("send"), []
+    order["timeout_seconds"] = 20  # The disk alone needs 21 seconds.
+    result = await send(move.source, order, lines)
+    assert result["outcome"] == "done", (result, lines)
+    move.check_writes(move.there)
+    assert len(set(re.findall(r"of (\d+) MiB left, then the memory", "".join(lines)))) == 1
+
+
+async def test_a_guest_moves_to_a_libvirt_without_synchronous_writes(move: Move) -> None:
+    for host, case in (
+        (move.there, "*version*) echo 'Running against daemon: 7.0.0'; exit"),
+        (move.here, "*synchronous*) exit 1"),
+    ):
+        script = f'#!/bin/sh\ncase "$*" in {case}; esac\nexec /usr/bin/virsh "$@"\n'
+        host.write("/usr/local/bin/virsh", script, 0o755)
+    try:
+        await do(move.source, move.order("send"))
+    finally:
+        for host in (move.here, move.there):
+            host.path("/usr/local/bin/virsh").unlink()
+    move.check_writes(move.there)
 
 
 async def test_a_copy_that_hangs_on_a_dead_link_can_be_recalled(move: Move, lab: Lab) -> None:
@@ -95,6 +146,15 @@ async def test_a_copy_that_hangs_on_a_dead_link_can_be_recalled(move: Move, lab:
     assert result == {"outcome": "done", "running": True, "details": {"moved": False}}
     assert (await sending)["outcome"] == "cancelled"
     assert move.here.virsh("domstate", move.vm.domain).strip() == "running"
+    move.check_writes(move.here)
+
+
+async def test_a_copy_that_stops_advancing_times_out(move: Move, lab: Lab) -> None:
+    sending = await move.begin_slowly(seconds=20)
+    lab.cut_link(move.here, move.there)
+    assert "Not finished after 20 seconds" in (await sending)["message"]
+    assert (await send(move.source, move.order("recall")))["details"] == {"moved": False}
+    move.check_writes(move.here)
 
 
 async def test_a_guest_that_dies_on_its_way_has_not_moved(move: Move) -> None:
@@ -104,6 +164,7 @@ async def test_a_guest_that_dies_on_its_way_has_not_moved(move: Move) -> None:
     assert (result["running"], result["details"]) == (False, {"moved": False})
 
 
+@pytest.mark.parametrize("code", ["restless"], indirect=True)
 async def test_a_restless_guest_is_throttled_and_then_left_alone(move: Move) -> None:
     vm, order, lines = move.vm, move.order("send"), []
     order["work"]["mirrors"] = {}
@@ -116,6 +177,7 @@ async def test_a_restless_guest_is_throttled_and_then_left_alone(move: Move) -> 
     assert move.here.virsh("domstate", vm.domain).strip() == "running"
 
 
+@pytest.mark.parametrize("code", ["heavy"], indirect=True)
 async def test_disks_move_under_a_running_guest(move: Move) -> None:
     vm = move.vm
     old, new = ({"host": "", "path": it} for it in (vm.directory, f"{DATASTORES}/100/{vm.oid}"))
@@ -127,3 +189,4 @@ async def test_disks_move_under_a_running_guest(move: Move) -> None:
     assert f"{new['path']}/disk.0" in move.here.virsh("domblklist", vm.domain)
     assert move.here.path(f"{new['path']}/disk.0").read_bytes()[-8:] == b"datadata"
     assert not move.here.path(vm.directory).exists()
+    move.check_writes(move.here, f"{new['path']}/disk.0")

@@ -69,14 +69,14 @@ class Agent:
         connection is lost.
 
         Raises:
-            Unavailable: the other agent has not finished within the order's timeout and a grace
-                period.
+            Unavailable: the other agent has shown no new progress within the order's timeout and a
+                grace period.
         """
         record = Journal(self._system, self._leader, order)
         await self._leader.keep_mark(order.get("mark", ""))
         await record.receive()
-        deadline = clock() + order["timeout_seconds"] + _GRACE_SECONDS
         shown = ""
+        shown_at = clock()
         while (result := await record.result()) is None:
             if (lock := await record.try_lock()) is not None:
                 try:
@@ -86,7 +86,8 @@ class Agent:
             line = await record.output() or "Waiting for earlier work to end"
             if line != shown:
                 progress(shown := line)
-            if clock() > deadline:
+                shown_at = clock()
+            if clock() - shown_at > order["timeout_seconds"] + _GRACE_SECONDS:
                 raise Unavailable("Earlier work does not end. To find it, run on the host: lslocks")
             await asyncio.sleep(POLL_SECONDS)
             await self._leader.check()

@@ -30,7 +30,7 @@ from oned.resources.zone.restores import holds
 from oned.transactions.changes import Changes
 
 GRACE_SECONDS = 30
-"""After an order's timeout plus this time, it is sent again over a new connection."""
+"""An order without new output for its timeout plus this time is resent on a new connection."""
 
 HELD_SECONDS = 2
 """The polling interval for an order that is held back after a restore."""
@@ -164,12 +164,16 @@ class Sender:
         """
         order = self._changes.read(results.readable, name, row)
         order = self._changes.read(results.decrypted, order)
+        seconds = order["timeout_seconds"] + GRACE_SECONDS
+        timeout: asyncio.Timeout | None = None
 
         def note(line: str) -> None:
-            """Show a line of the order's output as its progress.
+            """Show a line of the order's output as its progress. A new one restarts the timeout.
 
             If the line requests the lock of an LVM volume group, queue that request.
             """
+            if timeout and not timeout.expired() and line != progress.output:
+                timeout.reschedule(asyncio.get_running_loop().time() + seconds)
             progress.output = line
             self._locks.follow(order["id"], row.target.host, progress)
 
@@ -180,7 +184,7 @@ class Sender:
                     progress.is_unreachable = False
                     if self._allowed:
                         await self._allowed(row)
-                    async with asyncio.timeout(order["timeout_seconds"] + GRACE_SECONDS):
+                    async with asyncio.timeout(seconds) as timeout:
                         again = progress.attempts > 1
                         await self._firewalls.precede_order(row.host_id, connection, again=again)
                         result = await connection.run(self._attach(row, order), note)
@@ -189,4 +193,5 @@ class Sender:
                 progress.output = str(error)
                 progress.is_unreachable = True
             finally:
+                timeout = None
                 self._locks.forget(order["id"])

@@ -30,6 +30,13 @@ def clock() -> float:
     return asyncio.get_running_loop().time()
 
 
+@dataclass
+class _Restart:
+    """When an attempt's timeout was last restarted; None if never."""
+
+    at: float | None = None
+
+
 @dataclass(frozen=True)
 class Attempt:
     """The context in which an action runs.
@@ -51,11 +58,17 @@ class Attempt:
     began: float = field(default_factory=clock)
     guards: dict[str, Callable[[], Awaitable[None]]] = field(default_factory=dict)
     _names: Iterator[int] = field(default_factory=count)
+    _restart: _Restart = field(default_factory=_Restart, init=False)
 
     @property
     def is_overdue(self) -> bool:
-        """Whether the order's timeout has passed since this attempt began."""
-        return clock() - self.began >= self.order["timeout_seconds"]
+        """Whether the order's timeout has passed since ``began`` and the last restart."""
+        since = self.began if self._restart.at is None else self._restart.at
+        return clock() - since >= self.order["timeout_seconds"]
+
+    def restart_timeout(self) -> None:
+        """Count the order's timeout from now, because a copy has come closer to its end."""
+        self._restart.at = clock()
 
     def unique_name(self) -> str:
         """Return a new name, made of the order's ID, the attempt's number and a counter."""
@@ -119,7 +132,9 @@ class Attempt:
                     return task.result()
                 await self._check_sequence()
                 if self.is_overdue:
-                    raise Failed(f"Not finished after {self.order['timeout_seconds']} seconds")
+                    when = "" if self._restart.at is None else " since the copy last advanced"
+                    seconds = self.order["timeout_seconds"]
+                    raise Failed(f"Not finished after {seconds} seconds{when}")
         finally:
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)

@@ -1,17 +1,45 @@
-"""Reports the progress of long copies."""
+"""Reports the progress of long copies, and restarts the order's timeout while they advance."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 
+from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.migrations import Progress
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.protocol import Location
 from oned.agent.protocol.disks import megabytes
 
 SECONDS = 1.0
+_GROWTH_SECONDS = 60
+"""How often a growing file is measured, unless the timeout is short. That may need a login."""
+
+
+class Meter:
+    """Measures the real progress of QEMU's copy of a running guest's disks.
+
+    QEMU adds the guest's writes to both the bytes sent and the total. Their ratio therefore nears
+    100% even in a copy that never ends, and only a falling remainder is progress.
+    """
+
+    def __init__(self, advanced: Callable[[], None]) -> None:
+        """``advanced`` is called whenever the copy is further along than ever before."""
+        self._advanced = advanced
+        self._size = 0
+        self._most_done = 0
+
+    def update(self, job: Progress) -> Progress:
+        """Record a sample, and return it without the guest's writes in ``sent`` and ``total``."""
+        # The size can grow: QEMU counts each disk only after it has scanned it.
+        self._size = max(self._size or job.total, job.remaining)
+        done = self._size - job.remaining
+        if done > self._most_done:
+            self._most_done = done
+            self._advanced()
+        return job._replace(sent=done, total=self._size)
 
 
 def line(verb: str, done: int, total: int | None) -> str:
@@ -36,7 +64,32 @@ async def polled(attempt: Attempt, describe: Callable[[], Awaitable[str]]) -> As
             if text := await describe():
                 await attempt.say(text)
 
-    task = asyncio.ensure_future(report())
+    async with _in_background(report()):
+        yield
+
+
+def while_growing(attempt: Attempt, file: Location) -> AbstractAsyncContextManager[None]:
+    """Return a context manager that restarts the order's timeout whenever ``file`` has grown."""
+    size = attempt.system.facet(TRANSFERS).size
+    interval = min(_GROWTH_SECONDS, max(attempt.order["timeout_seconds"], 1) / 10)
+
+    async def watch() -> None:
+        """Poll the file's size, and restart the timeout if it has grown, until cancelled."""
+        largest = 0
+        while True:
+            await asyncio.sleep(interval)
+            with suppress(Failed, Unavailable):
+                if (length := await size(file["path"], file["host"])) > largest:
+                    largest = length
+                    attempt.restart_timeout()
+
+    return _in_background(watch())
+
+
+@asynccontextmanager
+async def _in_background(work: Awaitable[None]) -> AsyncIterator[None]:
+    """Run ``work`` during the block, then cancel it. Its errors are ignored."""
+    task = asyncio.ensure_future(work)
     try:
         yield
     finally:

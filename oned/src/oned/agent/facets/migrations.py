@@ -36,7 +36,10 @@ class Transfer(NamedTuple):
 
 
 class Progress(NamedTuple):
-    """Bytes of memory and disks, passes over the memory, and the throttle in percent."""
+    """Bytes of memory and disks, passes over the memory, and the throttle in percent.
+
+    From the first pass on, ``remaining`` and ``total`` count only the memory.
+    """
 
     sent: int
     remaining: int

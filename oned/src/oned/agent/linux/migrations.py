@@ -21,6 +21,7 @@ from xml.etree import ElementTree as ET
 from oned.agent import patience
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
+from oned.agent.findings import setup
 from oned.agent.linux import apparmor, files, libvirt, programs, remote
 from oned.agent.protocol import Location, layer_names
 from oned.agent.system import Lock
@@ -41,7 +42,7 @@ DEFINITION_BYTES_MAX = 1 << 20
 _OLD_EMULATOR = "/usr/bin/qemu-kvm-one"
 """A link that only OpenNebula's package for hosts creates."""
 _ANSWER_SECONDS = 20
-_ABORT_SECONDS = 3
+_SYNCHRONOUS_WRITES_LIBVIRT = (8, 0)
 _EXIT_POLL_SECONDS = 0.005
 
 
@@ -111,6 +112,8 @@ class _Migrations:
         command += [f"--desturi=qemu+ssh://{host}/system?no_tty=1", f"--migrateuri=tcp://{host}"]
         if transfer.devices:
             command += ["--copy-storage-all", f"--migrate-disks={','.join(transfer.devices)}"]
+            if await _can_write_synchronously(transfer.host):
+                command.append("--copy-storage-synchronous-writes")
         xml = running = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
         if transfer.port or _OLD_EMULATOR in xml or names_layers(xml):
             xml = relocated(xml, {}, transfer.port)
@@ -147,22 +150,21 @@ class _Migrations:
             if uuid in (await libvirt.domains()).values():
                 raise Unavailable(str(error)) from error
             return None
-        sizes = (stats.get(f"data_{name}", 0) for name in ("processed", "remaining", "total"))
+        part = "memory" if stats.get("memory_iteration") else "data"
+        names = ("data_processed", f"{part}_remaining", f"{part}_total")
+        sizes = (stats.get(name, 0) for name in names)
         rest = (stats.get(name, 0) for name in ("memory_iteration", "auto_converge_throttle"))
         return Progress(*sizes, *rest) if stats.get("type") else None
 
     async def abort(self, uuid: str) -> None:
-        """Cancel a migration. If it does not end soon, cut the connections that copy its disks."""
-        try:
-            await _ask("domjobabort", uuid)
-        except Unavailable:
+        """Cut the connections that copy a migration's disks, and cancel it.
+
+        The cut comes first: a cancelled copy waits for the guest's writes to reach the target, and
+        QEMU takes no command meanwhile.
+        """
+        with suppress(Failed, Unavailable):
             await _close_disk_connections(uuid)
-            raise
-        for _ in range(_ABORT_SECONDS):
-            if await self.progress(uuid) is None:
-                return
-            await asyncio.sleep(1)
-        await _close_disk_connections(uuid)
+        await _ask("domjobabort", uuid)
 
     async def state(self, uuid: str) -> str:
         """Return a domain's state, such as ``running (booted)``, or raise ``Failed`` if it is
@@ -195,7 +197,8 @@ class _Migrations:
                 job = await block_job(uuid, device)
                 done = job.get("cur", 0)
                 total = job.get("end", 0)
-                is_in_sync = mirror.get("ready") == "yes" and done == total
+                # A busy guest always leaves a remainder: writes that are not acknowledged yet.
+                is_in_sync = mirror.get("ready") == "yes"
                 drive = Drive(drive.path, Progress(done, total - done, total), is_in_sync)
             ends_first = apparmor.is_confined(domain) and apparmor.reopens_mirror(disk)
             by_device[device] = drive._replace(ends_first=ends_first)
@@ -320,6 +323,17 @@ def _peer_seconds() -> float:
 async def _ask(*arguments: str) -> str:
     """Run a virsh command with a timeout, and return its output."""
     return await libvirt.change(*arguments, seconds=_ANSWER_SECONDS)
+
+
+async def _can_write_synchronously(target: str) -> bool:
+    """Return True if libvirt here and on ``target`` can make a guest's writes wait for both hosts.
+
+    That slows the guest to the speed of the link, so it cannot outrun the copy of its disks.
+    """
+    here = await _ask("version", "--daemon")
+    command = ("env", "LC_ALL=C", *_VIRSH, "version", "--daemon")
+    there = await remote.run(target, *command, seconds=_peer_seconds())
+    return min(map(setup.libvirt_version, (here, there))) >= _SYNCHRONOUS_WRITES_LIBVIRT
 
 
 async def _close_disk_connections(uuid: str) -> None:

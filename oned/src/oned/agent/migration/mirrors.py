@@ -16,6 +16,7 @@ from functools import partial
 
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
+from oned.agent.execution.progress import Meter
 from oned.agent.facets.migrations import MIGRATIONS, Drive, Progress
 from oned.agent.guests import machines
 from oned.agent.migration import convergence
@@ -97,8 +98,9 @@ class DiskMove:
     async def _wait_until_in_sync(self, devices: list[str]) -> None:
         """Report progress until the mirrors are in sync, then fsync their files.
 
-        Raises ``Failed`` if a mirror has ended.
+        Progress restarts the order's timeout. Raises ``Failed`` if a mirror has ended.
         """
+        meter = Meter(self._attempt.restart_timeout)
         while True:
             drives = await self._drives(devices)
             if all(drive.is_in_sync for drive in drives):
@@ -106,7 +108,7 @@ class DiskMove:
             mirrors = [drive.mirror for drive in drives if drive.mirror]
             if len(mirrors) < len(drives):
                 raise Failed(f"The copy to {self._directory} failed. Is its datastore full?")
-            line = convergence.describe(Progress(*map(sum, zip(*mirrors))))
+            line = convergence.describe(meter.update(Progress(*map(sum, zip(*mirrors)))))
             await self._attempt.say(f"Copying the disks to {self._directory}: {line}")
             await asyncio.sleep(convergence.POLL_SECONDS)
         for device in devices:

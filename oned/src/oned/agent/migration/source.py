@@ -12,6 +12,7 @@ from oned.agent import storage
 from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.execution import journal
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.execution.progress import Meter
 from oned.agent.facets.migrations import IN_TRANSIT, MIGRATIONS, Peer, Transfer
 from oned.agent.guests import machines
 from oned.agent.migration import convergence
@@ -102,16 +103,21 @@ class DomainMove:
     async def _watch(self, sending: asyncio.Future[None]) -> None:
         """Report progress until the migration task ``sending`` ends.
 
-        Raise ``Failed`` if it stalls or cannot converge.
+        Raise ``Failed`` if it stalls or cannot converge. Progress of the disks, which are copied
+        before the memory, restarts the order's timeout.
         """
         seconds = self._attempt.order["timeout_seconds"]
         judge = convergence.Convergence(clock(), seconds, FACTORS["libvirt"])
+        disks = Meter(self._attempt.restart_timeout)
         while not (await asyncio.wait([sending], timeout=convergence.POLL_SECONDS))[0]:
             progress = None
             with suppress(Unavailable):
                 progress = await self._libvirt.progress(self._uuid)
             if progress and progress.total:
-                line = convergence.describe(progress)
+                if self._work["mirrors"] and not progress.passes:
+                    line = f"{convergence.describe(disks.update(progress))}, then the memory"
+                else:
+                    line = convergence.describe(progress)
                 await self._attempt.say(f"Migrating to {self._host}: {line}")
             judge.check(progress, clock())
 

@@ -10,6 +10,7 @@ from posixpath import dirname
 
 from oned.agent import network, storage
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.execution import progress
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.checkpoints import CHECKPOINTS
 from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
@@ -151,7 +152,8 @@ async def _copy(attempt: Attempt, source: Location, path: str) -> None:
     async def write(temporary: str) -> None:
         """Copy the source to the temporary file."""
         await attempt.say(f"Copying {disks.display(source)} to {path}")
-        await attempt.system.copy(source, disks.local(temporary), attempt.lock)
+        async with progress.of_copy(attempt, source, temporary):
+            await attempt.system.copy(source, disks.local(temporary), attempt.lock)
 
     if not await disks.is_published(attempt.system, path):
         await attempt.system.make_directory(dirname(path))

@@ -6,7 +6,7 @@ To *publish* a file is to write it under a temporary ``.part-`` name, sync it, a
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from posixpath import split
 
 from oned.agent import files
@@ -52,6 +52,9 @@ async def publish(
     A complete copy from an interrupted run of the same order is reused. Otherwise all unfinished
     copies of ``target`` are deleted first. After ``Failed`` or ``Superseded``, the order's
     temporary files are deleted.
+
+    An order for a VM does not time out while the file grows. One for an image does: its timeout
+    depends on the size already, and a user's slow web server must not prolong it.
     """
     system = attempt.system
     host = target["host"]
@@ -64,7 +67,10 @@ async def publish(
             await remove_partial(system, target)
             # Never the same name twice: the far end of a broken copy may still be writing.
             temporary = f"{path}{_PARTIAL}{attempt.unique_name()}"
-            await attempt.interruptible(write(temporary))
+            is_for_vm = "machine" in attempt.order["work"]
+            file = Location(host=host, path=temporary)
+            async with progress.while_growing(attempt, file) if is_for_vm else nullcontext():
+                await attempt.interruptible(write(temporary))
             await attempt.interruptible(system.sync(temporary, host))
             await attempt.note(f"complete {path}", temporary)
         await attempt.check()
