@@ -6,6 +6,7 @@ stored in a *repository* (restic or rsync). Its random *label* is chosen in adva
 *checkpoint* is a dirty bitmap or snapshot that tracks a disk's changes since a backup.
 
 capture    copies the disks; begin reading here
+instant    captures all disks and the firmware state at one instant
 tracking   names checkpoints, and opens disks for a backup
 transfer   stores, merges, fetches and deletes backups
 restoring  turns a chain into disks or an image

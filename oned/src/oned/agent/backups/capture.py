@@ -8,25 +8,19 @@ keeps values for the next attempt after a crash.
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from collections.abc import Mapping
 from posixpath import basename, dirname
 
 from oned.agent.backups import tracking
-from oned.agent.errors import Failed, Unavailable
-from oned.agent.execution import progress
-from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
-from oned.agent.facets.backups import BACKUPS
-from oned.agent.facets.snapshots import SNAPSHOTS
+from oned.agent.backups.instant import Instant
+from oned.agent.errors import Failed
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.guests import machines
 from oned.agent.protocol import Result, backups
 from oned.agent.protocol.backups import DESCRIPTION, RECORD, Await, Capture
 from oned.agent.protocol.disks import megabytes
 from oned.agent.storage.interface import Tracked
-
-_PAUSED = "paused (user)"
 
 
 async def capture(attempt: Attempt, work: Capture) -> Result:
@@ -46,7 +40,7 @@ async def capture(attempt: Attempt, work: Capture) -> Result:
     if not attempt.noted("size"):
         if backup.is_live != work["is_live"]:
             raise Failed(f"The guest {'is running' if backup.is_live else 'has stopped'}")
-        await backup.settle()
+        await backup.instant.settle()
         if not await backup.prepare():
             return {"outcome": "done", "details": {"is_broken": True}}
         await backup.copy()
@@ -64,7 +58,7 @@ async def discard(attempt: Attempt, work: Capture) -> Result:
     backup = _Capture(
         attempt, work, is_live=await machines.is_running(attempt.system, work["machine"])
     )
-    await backup.settle()
+    await backup.instant.settle()
     await attempt.check()
     await attempt.system.remove(work["staging"])
     await backup.sweep(keep=tracking.checkpoint(work["parent"]))
@@ -92,19 +86,17 @@ class _Capture:
         self._work = work
         self.is_live = is_live
         self._system = attempt.system
-        self._qemu = attempt.system.facet(BACKUPS)
-        self._uuid = work["machine"]["uuid"]
+        self.instant = Instant(
+            attempt,
+            work["machine"],
+            is_live=is_live,
+            freeze=work["freeze"],
+            may_pause=work.get("may_pause", False),
+        )
         self._name, self._since = map(tracking.checkpoint, (work["label"], work["parent"]))
         self._directory = backups.staged(work["staging"], work["vm"])
         self._tracks = work["tracks"]
         self._copies: dict[Tracked, str] = {}
-
-    async def settle(self) -> None:
-        """Thaw a running guest and abort its backup job, in case an attempt was interrupted."""
-        if self.is_live:
-            await self._attempt.check()
-            await self._thaw()
-            await self._qemu.end_job(self._uuid, self._attempt.lock)
 
     async def sweep(self, *, keep: str) -> list[dict[str, bool] | None]:
         """Remove all checkpoints of backups except ``keep`` from the disks.
@@ -150,16 +142,14 @@ class _Capture:
         libvirt's job starts.
         """
         attempt = self._attempt
-        name = self._name if self._tracks else ""
-        open_files = {disk.open_file: path for disk, path in self._copies.items() if disk.open_file}
         others = {disk: path for disk, path in self._copies.items() if not disk.open_file}
-        await attempt.check()
-        async with self._frozen():
-            for disk in others:
-                if name or disk.exports_checkpoint:
-                    await disk.add(self._name)
-            if open_files:
-                await self._qemu.start_job(open_files, self._since, name, attempt.lock)
+        staged_names = self._work.get("state_files", {})
+        state = await self.instant.capture(
+            self._copies, staged_names, self._name, since=self._since, tracks=self._tracks
+        )
+        if error := self.instant.freeze_error:
+            warning = f"The backup is only crash-consistent. FS_FREEZE has failed: {error}"
+            await attempt.note("warning", warning)
 
         async def write() -> int:
             """Export the disks that libvirt's backup job does not cover, and wait for that job if
@@ -170,9 +160,9 @@ class _Capture:
             for disk, path in others.items():
                 await attempt.say(f"Copying {basename(path).rpartition('.')[0]}")
                 await disk.export(self._name, self._since, path)
-            if open_files:
-                await self._await_job()
-            return await self._complete()
+            if any(disk.open_file for disk in self._copies):
+                await self.instant.await_job()
+            return await self._complete({staged_names[name]: state[name] for name in state})
 
         # A new leader does not interrupt this, and its agent finds the note.
         await attempt.note("size", await attempt.interruptible(write()))
@@ -184,32 +174,24 @@ class _Capture:
         With tracking, the parent's checkpoint stays too: it is needed again if this backup is not
         stored.
         """
-        if self.is_live:
-            await self._attempt.check()
-            await self._qemu.end_job(self._uuid, self._attempt.lock)
+        await self.instant.end_job()
         if not self._work["tracks"]:
             await self.sweep(keep="")
 
-    async def _await_job(self) -> None:
-        """Report progress until libvirt's backup job ends. Raise ``Failed`` if it fails."""
-        began = clock()
-        while job := await self._qemu.job(self._uuid):
-            await self._attempt.say(progress.line("Copying", job.sent, job.total))
-            await asyncio.sleep(min(max(clock() - began, POLL_SECONDS), progress.SECONDS))
-
-    async def _complete(self) -> int:
-        """Write the VM's description and any recovery record beside the copied disks, and sync all
-        these files.
+    async def _complete(self, state: Mapping[str, bytes]) -> int:
+        """Write the VM's description, any recovery record and the files ``state`` beside the copied
+        disks, and sync all these files.
 
         Return their total size in MB, at least 1.
         """
-        texts = {f"{self._directory}/{DESCRIPTION}": self._work["description"]}
+        files = {DESCRIPTION: self._work["description"].encode(), **state}
         size = 0
         if record := self._attempt.order.get("record"):
-            texts[f"{self._directory}/{RECORD}"] = record["sealed"]
-        for path, text in texts.items():
-            await self._system.write(path, text.encode())
-        for path in (*self._copies.values(), *texts):
+            files[RECORD] = record["sealed"].encode()
+        contents = {f"{self._directory}/{name}": content for name, content in files.items()}
+        for path, content in contents.items():
+            await self._system.write(path, content)
+        for path in (*self._copies.values(), *contents):
             await self._system.sync(path)
             size += await self._system.facet(TRANSFERS).size(path)
         await self._system.sync(self._directory)
@@ -226,35 +208,3 @@ class _Capture:
             name = backups.file_name(source["disk"]["name"], work["increment"])
             self._copies[disk] = f"{self._directory}/{name}"
         return list(self._copies)
-
-    @asynccontextmanager
-    async def _frozen(self) -> AsyncIterator[None]:
-        """Pause a running guest or freeze its file systems for the block, if the order asks.
-
-        If the guest agent cannot freeze them, store a warning in the journal and continue.
-        """
-        how = self._work["freeze"] if self.is_live else ""
-        lock = self._attempt.lock
-        try:
-            if how == "SUSPEND":
-                await self._qemu.pause(self._uuid, lock)
-            elif how == "AGENT":
-                try:
-                    await self._system.facet(SNAPSHOTS).freeze(self._uuid, lock)
-                except (Failed, Unavailable) as error:
-                    warning = f"The backup is only crash-consistent. FS_FREEZE has failed: {error}"
-                    await self._attempt.note("warning", warning)
-            yield
-        finally:
-            if how:
-                await self._thaw()
-
-    async def _thaw(self) -> None:
-        """Thaw the guest's file systems or resume the guest, by the order's kind of freeze."""
-        if self._work["freeze"] == "AGENT":
-            with suppress(Failed):
-                await self._system.facet(SNAPSHOTS).thaw(self._uuid, self._attempt.lock)
-        elif self._work["freeze"] == "SUSPEND":
-            states = await self._system.halted_domains(self._uuid)
-            if states.get(self._work["machine"]["domain"]) == _PAUSED:
-                await self._system.resume_domain(self._uuid, _PAUSED)

@@ -12,4 +12,5 @@ openflow       renders security groups for Open vSwitch
 nft_listing    checks whether the host's own firewall drops a packet
 s3             parses the responses of S3
 snapshot_xml   writes and adapts libvirt's descriptions of system snapshots
+variable_store moves UEFI variables between builds of the firmware
 """

@@ -200,7 +200,15 @@ class Prepare(TypedDict):
     disks: list[Disk]
 
 
+class InitialVariables(TypedDict):
+    """UEFI variables for a VM that has none yet, packed by ``uefi_variables``."""
+
+    packed: str
+    is_same_firmware: bool
+
+
 class _BootOptions(TypedDict, total=False):
+    uefi_variables: InitialVariables
     validate: bool
     pci_devices: dict[str, list[str]]
 

@@ -48,7 +48,12 @@ class SourceDisk(TypedDict):
     device: str
 
 
-class Capture(TypedDict):
+class _CaptureOptions(TypedDict, total=False):
+    may_pause: bool
+    state_files: dict[str, str]
+
+
+class Capture(_CaptureOptions):
     """Copy the disks of a VM, as they are at one moment, to the ``staging`` directory.
 
     The result has ``size_mb``, or ``is_broken`` in its details if changes were not tracked.
@@ -59,6 +64,9 @@ class Capture(TypedDict):
         tracks: keep the checkpoint for the next increment.
         is_live: the guest must be running, and otherwise off.
         freeze: NONE, AGENT or SUSPEND.
+        may_pause: pause the guest briefly if one command cannot capture all disks.
+        state_files: maps files in the VM's directory, which are captured with the disks, to their
+            names in the staging directory.
 
     ``discard-capture`` ends the copy and deletes all that it has left.
     """

@@ -11,7 +11,8 @@ from xml.etree import ElementTree as ET
 
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.uefi import UEFI
-from oned.agent.protocol import CONTEXT_FILE, Location, Machine
+from oned.agent.formats import variable_store
+from oned.agent.protocol import CONTEXT_FILE, InitialVariables, Location, Machine, uefi_variables
 from oned.agent.storage import disks
 
 
@@ -25,18 +26,43 @@ async def provide(attempt: Attempt, machine: Machine) -> None:
             await disks.publish(attempt, disks.local(path), partial(_copy, attempt, file["source"]))
 
 
-async def provide_uefi_variables(attempt: Attempt, xml: str) -> None:
-    """Create a domain's missing file of UEFI variables from the firmware's template, if known.
+async def provide_uefi_variables(
+    attempt: Attempt, xml: str, initial: InitialVariables | None = None
+) -> None:
+    """Create a domain's missing UEFI variables file from ``initial`` or the firmware's template.
 
-    libvirt would do it as root, which NFS may not allow.
+    Without either, it is left to libvirt, which does it as root. NFS may not allow that.
     """
     system = attempt.system
     path = ET.fromstring(xml).findtext("os/nvram") if "<nvram" in xml else ""  # noqa: S314
-    if path and not await system.exists(path):
-        template = await system.facet(UEFI).variables_template(xml)
-        if template and await system.exists(template):
-            copy = partial(_copy, attempt, disks.local(template))
-            await disks.publish(attempt, disks.local(path), copy)
+    if not path or await system.exists(path):
+        return
+    template = await system.facet(UEFI).variables_template(xml)
+    if initial and (content := await _fitted(attempt, initial, template)):
+        await disks.publish(attempt, disks.local(path), lambda part: system.write(part, content))
+    elif template and await system.exists(template):
+        copy = partial(_copy, attempt, disks.local(template))
+        await disks.publish(attempt, disks.local(path), copy)
+
+
+async def _fitted(attempt: Attempt, initial: InitialVariables, template: str) -> bytes:
+    """Return ``initial`` as a file for the firmware whose template has this path ("" if unknown).
+
+    If that is impossible, add a warning to the order's result, and return no bytes.
+    """
+    layout = await attempt.system.read(template) if template else None
+    is_same = initial["is_same_firmware"]
+    try:
+        saved = uefi_variables.unpack([initial["packed"]])
+        if layout is None and is_same:
+            return saved
+        return variable_store.fitted(saved, layout or b"", is_same_firmware=is_same)
+    except ValueError as error:
+        await attempt.warn(
+            f"The image's UEFI variables are not used: {error}. If the guest does not boot, add"
+            " its boot loader in the firmware's menu"
+        )
+        return b""
 
 
 async def remove_unused(attempt: Attempt, machine: Machine) -> None:

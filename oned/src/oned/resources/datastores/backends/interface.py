@@ -117,6 +117,7 @@ class Backend(ABC):
         thin_formats: the formats of the images that it clones without copying them.
         system_snapshot_formats: the formats of the disks that can hold system snapshots.
         tracked_formats: the formats of the disks that can have incremental backups.
+        captures_separately: a backup needs a snapshot of each disk, instead of QEMU's one job.
         has_image_files: its images are files. Others are staged in a file on their way in or out.
         has_several_bridges: BRIDGE_LIST may name more than one host.
         shows_errors: an image datastore shows a failed measurement as ERROR, as the others do.
@@ -152,6 +153,7 @@ class Backend(ABC):
     thin_formats: tuple[str, ...] = ()
     system_snapshot_formats: tuple[str, ...] = ()
     tracked_formats: tuple[str, ...] = ()
+    captures_separately: bool = False
     has_image_files: bool = False
     has_several_bridges: bool = False
     shows_errors: bool = True

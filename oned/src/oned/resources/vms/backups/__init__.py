@@ -13,6 +13,7 @@ queue_order  chooses the waiting backup that starts next
 moves        updates the VMs that join or leave a backup job
 images       reserves and releases the image and quota of a backup
 contents     what a backup holds, and whether those are still the VM's disks
+pauses       warns that a capture will pause the guest
 transfer     handles the image's orders: store, merge, delete
 blueprint    turns a VM into a template, for ``one.image.restore`` and ``one.vm.save``
 """

@@ -18,7 +18,7 @@ from oned.resources.vms import domain
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.contextualization import context_paths
 from oned.resources.vms.domain.device_xml import Drive
-from oned.resources.vms.machine import firmware, hardware
+from oned.resources.vms.machine import firmware, hardware, initial_variables
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links
 from oned.resources.vms.storage import disks, file_images, volumes
@@ -120,6 +120,8 @@ def boot(call: Call, vm: Vm) -> Boot:
         order["validate"] = True
     if devices := pci.ids_by_address(vm):
         order["pci_devices"] = devices
+    if variables := initial_variables.for_host(call, vm):
+        order["uefi_variables"] = variables
     return order
 
 

@@ -21,7 +21,7 @@ def variables_file(vm: Vm) -> str:
 
     Each firmware has its own file, since size and enrolled keys differ.
     """
-    name = _own_name(vm)
+    name = variables_kind(vm)
     ours, _, former = hardware.section(vm, "OS").get(hardware.VARIABLES, "").partition(":")
     return basename(former) if ours == name and former.endswith(FORMER_SUFFIX) else name
 
@@ -32,10 +32,10 @@ def keep_variables(vm: Vm, former: str) -> None:
 
     A running domain still refers to that file.
     """
-    hardware.set_item(vm, "OS", hardware.VARIABLES, f"{_own_name(vm)}:{former}")
+    hardware.set_item(vm, "OS", hardware.VARIABLES, f"{variables_kind(vm)}:{former}")
 
 
-def _own_name(vm: Vm) -> str:
+def variables_kind(vm: Vm) -> str:
     """Return OneZone's name for the variables file of the VM's firmware, or "" for BIOS."""
     match hardware.firmware(vm):
         case "BIOS":

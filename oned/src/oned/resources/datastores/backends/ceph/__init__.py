@@ -150,6 +150,7 @@ CEPH = CephBackend(
     can_resize_live=True,
     only_format="raw",
     thin_formats=("raw",),
+    captures_separately=True,
     tracked_formats=("raw",),
     has_several_bridges=True,
     blocklist="Ceph's blocklist",
