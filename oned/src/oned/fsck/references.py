@@ -111,6 +111,7 @@ _NAMES = (
 """An element with an ID, the one that repeats that object's name, and its table."""
 
 _OWNED_ROWS = (
+    ("image_tpms", "image", IMAGE),
     ("image_variables", "image", IMAGE),
     ("cluster_plans", "cluster_id", CLUSTER),
     ("plan_actions", "cluster_id", CLUSTER),

@@ -8,6 +8,7 @@ stored in a *repository* (restic or rsync). Its random *label* is chosen in adva
 capture    copies the disks; begin reading here
 instant    captures all disks and the firmware state at one instant
 tracking   names checkpoints, and opens disks for a backup
+firmware   saves and restores the UEFI variables and the TPM
 transfer   stores, merges, fetches and deletes backups
 restoring  turns a chain into disks or an image
 survey     lists a backup datastore

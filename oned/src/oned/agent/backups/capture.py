@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from posixpath import basename, dirname
 
-from oned.agent.backups import tracking
+from oned.agent.backups import firmware, tracking
 from oned.agent.backups.instant import Instant
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt
@@ -20,6 +20,7 @@ from oned.agent.guests import machines
 from oned.agent.protocol import Result, backups
 from oned.agent.protocol.backups import DESCRIPTION, RECORD, Await, Capture
 from oned.agent.protocol.disks import megabytes
+from oned.agent.protocol.firmware import FIRMWARE
 from oned.agent.storage.interface import Tracked
 
 
@@ -143,9 +144,9 @@ class _Capture:
         """
         attempt = self._attempt
         others = {disk: path for disk, path in self._copies.items() if not disk.open_file}
-        staged_names = self._work.get("state_files", {})
+        state_files = firmware.state_files(self._work)
         state = await self.instant.capture(
-            self._copies, staged_names, self._name, since=self._since, tracks=self._tracks
+            self._copies, state_files, self._name, since=self._since, tracks=self._tracks
         )
         if error := self.instant.freeze_error:
             warning = f"The backup is only crash-consistent. FS_FREEZE has failed: {error}"
@@ -162,7 +163,7 @@ class _Capture:
                 await disk.export(self._name, self._since, path)
             if any(disk.open_file for disk in self._copies):
                 await self.instant.await_job()
-            return await self._complete({staged_names[name]: state[name] for name in state})
+            return await self._complete(state)
 
         # A new leader does not interrupt this, and its agent finds the note.
         await attempt.note("size", await attempt.interruptible(write()))
@@ -179,12 +180,15 @@ class _Capture:
             await self.sweep(keep="")
 
     async def _complete(self, state: Mapping[str, bytes]) -> int:
-        """Write the VM's description, any recovery record and the files ``state`` beside the copied
+        """Write the VM's description, any recovery record and any firmware file beside the copied
         disks, and sync all these files.
 
+        ``state`` has the UEFI variables and the TPM's state, by file name.
         Return their total size in MB, at least 1.
         """
-        files = {DESCRIPTION: self._work["description"].encode(), **state}
+        files = {DESCRIPTION: self._work["description"].encode()}
+        if state:
+            files[FIRMWARE] = (await firmware.save(self._attempt, self._work, state)).encode()
         size = 0
         if record := self._attempt.order.get("record"):
             files[RECORD] = record["sealed"].encode()

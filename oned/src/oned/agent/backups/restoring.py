@@ -9,7 +9,7 @@ from __future__ import annotations
 from posixpath import dirname
 
 from oned.agent import storage
-from oned.agent.backups import transfer
+from oned.agent.backups import firmware, transfer
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.disk_files import DISK_FILES
@@ -23,7 +23,8 @@ from oned.agent.storage.interface import Fetched, Replacement
 async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:
     """Replace the content of a VM's disks with a backup. Raise ``Failed`` if the guest runs.
 
-    No disk is committed until the new content of all disks is written.
+    No disk is committed until the new content of all disks is written. That includes the UEFI
+    variables and the TPM's state, if the order asks for them.
     """
     system = attempt.system
     machine = work["machine"]
@@ -41,7 +42,11 @@ async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:
         await attempt.note("files", written)
     for name, replacement in replacements.items():
         await replacement.commit(attempt.noted("files").get(name, ""))
-    return await settle(attempt, work)
+    await firmware.commit(attempt, work, attempt.noted("files"))
+    result = await settle(attempt, work)
+    if reasons := attempt.noted("unrestored"):
+        result["details"] = {"unrestored": reasons}
+    return result
 
 
 async def settle(attempt: Attempt, work: RestoreDisks) -> Result:
@@ -94,12 +99,13 @@ async def _open(attempt: Attempt, work: RestoreDisks) -> dict[str, Replacement]:
 
 
 async def _settle(attempt: Attempt, work: RestoreDisks) -> None:
-    """Delete a restore's scratch directory, and discard each disk's uncommitted content."""
+    """Delete a restore's scratch directory, and discard all uncommitted content."""
     replacements = await _open(attempt, work)
     await attempt.check()
     await attempt.system.remove(_scratch(work))
     for replacement in replacements.values():
         await replacement.settle()
+    await firmware.settle(attempt, work)
 
 
 async def _write(
@@ -107,7 +113,8 @@ async def _write(
 ) -> dict[str, str]:
     """Fetch each disk's backup, and write it to the disk's replacement without committing.
 
-    Return the new files by disk name, for those replacements that use a file.
+    Return the new files by disk name, for those replacements that use a file, and the new UEFI
+    variables and TPM state by file name.
     """
     archive = transfer.archive_of(attempt, work["repository"])
     written = {}
@@ -119,7 +126,7 @@ async def _write(
         if path := await replacements[name].write(chain):
             written[name] = path
         await attempt.system.remove(_scratch(work))
-    return written
+    return {**written, **await firmware.write(attempt, work, archive)}
 
 
 async def _capacity_mb(attempt: Attempt, machine: Machine, disk: Disk) -> int:

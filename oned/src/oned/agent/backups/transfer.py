@@ -9,6 +9,7 @@ the log has recorded that. So a failure leaves at most a backup too many.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Sequence
 from contextlib import suppress
@@ -22,6 +23,7 @@ from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.protocol import Result, backups, wire
 from oned.agent.protocol.backups import DESCRIPTION, RECORD, Delete, Link, Merge, Store
 from oned.agent.protocol.disks import megabytes
+from oned.agent.protocol.firmware import FIRMWARE
 from oned.agent.protocol.repositories import Describe, Repository
 from oned.agent.storage.interface import Exports
 from oned.agent.system import System
@@ -82,7 +84,7 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
     async def write() -> int:
         """Flatten each disk's chain into the staging directory, and return their size in MB.
 
-        The VM's description and recovery record are copied from the last backup.
+        The VM's description, recovery record and firmware file are copied from the last backup.
         """
         size = 0
         await system.remove(staging)
@@ -98,7 +100,7 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
             size += await system.facet(TRANSFERS).size(path)
         if not size:
             raise Failed(f"The backup {last['source']} is missing")
-        for name in (DESCRIPTION, RECORD) if RECORD in names else (DESCRIPTION,):
+        for name in (DESCRIPTION, *sorted({RECORD, FIRMWARE}.intersection(names))):
             text = await archive.read(last["source"], name)
             await system.write(f"{directory}/{name}", text.encode())
             await system.sync(f"{directory}/{name}")
@@ -131,6 +133,7 @@ async def delete(attempt: Attempt, work: Delete) -> Result:
 async def describe(system: System, query: Describe) -> Result:
     """Return a backup's VM description and disk names, or without a source, the repository's space.
 
+    Its firmware file is included if there is one, and is empty if the reply has no room for it.
     Raises ``Failed`` if the backup is missing, or its description is too large.
     """
     archive = system.facet(REPOSITORIES)(query["repository"], None)
@@ -144,6 +147,10 @@ async def describe(system: System, query: Describe) -> Result:
     if len(description) > DESCRIPTION_MAX:
         raise Failed(f"Its {DESCRIPTION} has over {DESCRIPTION_MAX} bytes. Restore it in place")
     details = {"description": wire.pieces(description), "disks": _disks(names)}
+    if FIRMWARE in names:
+        text = await archive.read(source, FIRMWARE)
+        fits = len(description) + len(json.dumps(text)) <= DESCRIPTION_MAX
+        details["firmware"] = wire.pieces(text if fits else "")
     return {"outcome": "done", "details": details}
 
 

@@ -87,6 +87,7 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
     if await system.exists(checkpoint := join(machine["directory"], CHECKPOINT)):
         await disks.delete(attempt, checkpoint)
     await vm_files.provide(attempt, machine)
+    await tpm.provide_state(attempt, work)
     await vm_files.provide_uefi_variables(attempt, work["xml"], work.get("uefi_variables"))
     await network.before(attempt, nics)
     result = Result(outcome="done")

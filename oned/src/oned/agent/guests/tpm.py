@@ -5,14 +5,19 @@ libvirt's own emulator keeps the state on the host, and deletes it when a transi
 
 from __future__ import annotations
 
+from base64 import b64decode
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.ciphers import CIPHERS
 from oned.agent.facets.tpms import TPMS
-from oned.agent.protocol import Machine
+from oned.agent.protocol import Boot, Machine
 from oned.agent.protocol.devices import TPM_STATE, tpm_socket
+from oned.agent.protocol.firmware import UNREADABLE_TPM, TpmKeys
+from oned.agent.storage import disks
+from oned.agent.system import System
 
 
 async def start(attempt: Attempt, machine: Machine) -> None:
@@ -44,6 +49,28 @@ async def started(attempt: Attempt, machine: Machine) -> AsyncIterator[None]:
     except Failed:
         await stop(attempt, machine)
         raise
+
+
+async def provide_state(attempt: Attempt, work: Boot) -> None:
+    """Create the TPM's state file from the order's ``initial_tpm``, unless the VM has one.
+
+    Raises ``Failed`` if it cannot be decrypted: a boot would create another TPM for good.
+    """
+    system = attempt.system
+    path = f"{work['machine']['directory']}/{TPM_STATE}"
+    if "initial_tpm" in work and not await disks.is_published(system, path):
+        content = decrypt(system, work, work["initial_tpm"])
+        await disks.publish(attempt, disks.local(path), lambda part: system.write(part, content))
+
+
+def decrypt(system: System, work: TpmKeys, text: str) -> bytes:
+    """Return a TPM's state from its encrypted ``text``. Raise ``Failed`` if no key fits."""
+    with suppress(ValueError):
+        encrypted = b64decode(text, validate=True)
+        for key in work.get("tpm_keys", ()):
+            if content := system.facet(CIPHERS).decrypt(bytes.fromhex(key), encrypted):
+                return content
+    raise Failed(UNREADABLE_TPM)
 
 
 async def _is_unused(attempt: Attempt, machine: Machine) -> bool:

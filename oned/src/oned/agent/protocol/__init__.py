@@ -18,6 +18,7 @@ from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
 from oned.agent.protocol.checks import Check
+from oned.agent.protocol.firmware import TpmKeys
 from oned.agent.protocol.footprints import Footprints
 from oned.agent.protocol.group_locks import Inquiry
 from oned.agent.protocol.inventory import Inventory
@@ -207,7 +208,8 @@ class InitialVariables(TypedDict):
     is_same_firmware: bool
 
 
-class _BootOptions(TypedDict, total=False):
+class _BootOptions(TpmKeys, total=False):
+    initial_tpm: str
     uefi_variables: InitialVariables
     validate: bool
     pci_devices: dict[str, list[str]]
@@ -218,6 +220,7 @@ class Boot(_BootOptions):
 
     ``context`` has the variables of ``context.sh`` for the CD in the file ``context_disk``; there
     is none when that is empty. They and ``xml`` may be secret.
+    ``initial_tpm`` is the encrypted state from a backup, for a TPM that has none yet.
     ``pci_devices`` has the expected vendor, device and class by address.
     """
 

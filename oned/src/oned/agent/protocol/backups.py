@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Literal, TypedDict
 
 from oned.agent.protocol import Disk, Location, Machine
+from oned.agent.protocol.firmware import TpmKeys
 from oned.agent.protocol.repositories import Repository
 
 DESCRIPTION = "vm.xml"
@@ -48,9 +49,13 @@ class SourceDisk(TypedDict):
     device: str
 
 
-class _CaptureOptions(TypedDict, total=False):
+class _FirmwareOptions(TpmKeys, total=False):
+    variables_kind: str
+    """Names the VM's firmware; "" for BIOS. Without it, its ``state_files`` are ignored."""
+
+
+class _CaptureOptions(_FirmwareOptions, total=False):
     may_pause: bool
-    state_files: dict[str, str]
 
 
 class Capture(_CaptureOptions):
@@ -65,8 +70,6 @@ class Capture(_CaptureOptions):
         is_live: the guest must be running, and otherwise off.
         freeze: NONE, AGENT or SUSPEND.
         may_pause: pause the guest briefly if one command cannot capture all disks.
-        state_files: maps files in the VM's directory, which are captured with the disks, to their
-            names in the staging directory.
 
     ``discard-capture`` ends the copy and deletes all that it has left.
     """
@@ -130,9 +133,10 @@ class Delete(TypedDict):
     sources: list[str]
 
 
-class RestoreDisks(TypedDict):
+class RestoreDisks(_FirmwareOptions):
     """Give the disks of a VM that is off the content of a chain.
 
+    ``unrestored`` in the result's details says why saved UEFI variables or a TPM were unusable.
     ``settle-restore`` deletes what an interrupted restore has left.
     """
 

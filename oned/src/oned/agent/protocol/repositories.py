@@ -44,7 +44,7 @@ class Repository(_RepositoryOptions):
 class Describe(TypedDict):
     """Ask for the ``description`` of a backup and its ``disks``, in the result's details.
 
-    The description is base64, in ``wire.pieces``.
+    The description is base64, in ``wire.pieces``. Any ``firmware`` file is in pieces too.
 
     Without a ``source``, ask for the ``space`` of the repository.
     """

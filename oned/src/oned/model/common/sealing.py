@@ -29,6 +29,7 @@ T = TypeVar("T", bound=PoolObject)
 _MARK = "ONE_KEY_MARK"
 _MARKED = "one_key"
 _FORMER = "ONE_KEY_FORMER"
+_PINNED = attributes.Attribute("KEY_PINNED", "YES")
 
 
 def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
@@ -104,6 +105,20 @@ def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
     encryption.seal(new, paths, cipher)
     if mark is None or not has_zone_key:
         draft.put(attributes.ROWS, key_mark(cipher))
+
+
+def pin_key(draft: Draft) -> bool:
+    """Record that data outside the database needs the zone's key, so it never counts as unused.
+
+    A zone without a key adopts this server's. Returns False, and changes nothing, if this server
+    has no usable key.
+    """
+    cipher = find_key(draft.call)
+    if cipher and attributes.read(draft.call.reader, _PINNED.name) is None:
+        draft.put(attributes.ROWS, _PINNED)
+        if attributes.read(draft.call.reader, _MARK) is None:
+            draft.put(attributes.ROWS, key_mark(cipher))
+    return cipher is not None
 
 
 def key_mark(cipher: AttributeCipher) -> attributes.Attribute:
@@ -238,7 +253,9 @@ def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
 
 
 def _is_unused(call: Call) -> bool:
-    """Return True if the key can safely change: the zone has no secrets and no federation."""
+    """Return True if the key can safely change: the zone has no secrets, federation or pin."""
+    if attributes.read(call.reader, _PINNED.name):
+        return False
     # The key of the zone's certificate is encrypted too, and so are protected credentials.
     if call.membership.epoch or protection.is_on(call.reader):
         return False

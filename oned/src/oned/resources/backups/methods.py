@@ -17,7 +17,7 @@ from oned.resources.images import Image, backups, creation, files
 from oned.resources.images import Type as ImageType
 from oned.resources.templates import vm_copies
 from oned.resources.vms import lifecycle
-from oned.resources.vms.backups import blueprint, contents
+from oned.resources.vms.backups import blueprint, contents, firmware_state, pauses, settings
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.methods import backup_queue
 from oned.resources.vms.model import Vm
@@ -71,6 +71,7 @@ def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
     with Draft(call) as draft:
         vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, "backup")))
         backup_queue.request(draft, vm, datastore_id, reset=reset)
+        pauses.warn(call, vm, settings.selected(vm))
         lifecycle.start(draft, vm, BackUp())
     return oid
 
@@ -127,10 +128,13 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
                     work["spare_mb"] = spare_mb
                 files.order(draft, image, datastores.required_target(call, datastore), work)
                 image_ids[number] = image.oid
+        notes = firmware_state.give_to_image(draft, backup, saved, image_ids, with_tpm=only < 0)
+        call.warn(*notes)
         template_id = -1
         if only < 0:
             has_nics, has_ips = (not checks.is_yes(options, it) for it in ("NO_NIC", "NO_IP"))
             built = blueprint.build(draft, saved.vm, image_ids, has_nics=has_nics, has_ips=has_ips)
+            checks.warn(built, *notes)
             template_id = vm_copies.insert(draft, saved.vm, name, built)
     return " ".join(map(str, (template_id, *image_ids.values())))
 

@@ -8,6 +8,7 @@ never touch the data: they store an *order* for a storage host, and apply its re
 - ``files``, ``progress``: the orders that create and delete the data.
 - ``disks``: how VMs acquire and release images.
 - ``snapshots``, ``snapshot_tree``: snapshots.
+- ``saved_tpms``: the encrypted TPM state of a restored backup.
 - ``uefi_variables``: the variables that were saved with a boot disk.
 - ``backups``, ``increments``: backup images.
 - ``adoption``: takes over the images of an imported OpenNebula.

@@ -32,7 +32,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
-from oned.resources.images import attributes, files, origins, uefi_variables, uploads
+from oned.resources.images import attributes, files, origins, saved_tpms, uefi_variables, uploads
 from oned.resources.images.attributes import UPLOAD
 from oned.resources.images.model import (
     RESOURCE,
@@ -190,6 +190,7 @@ def clone(
         template=original.template.copy(),
     )
     _insert(draft, image, datastore)
+    saved_tpms.copy(draft, oid, image.oid)
     uefi_variables.copy(draft, oid, image.oid)
     original.clones.add(image.oid)
     original.update_state()

@@ -22,7 +22,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
-from oned.resources.images import backups, restore_guard, uefi_variables, uploads
+from oned.resources.images import backups, restore_guard, saved_tpms, uefi_variables, uploads
 from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, SAVE_AS, SOURCE_END, Image, State
 
@@ -261,6 +261,7 @@ def drop(draft: Draft, image: Image) -> None:
     listed.remove(image.oid)
     _end_cloning(draft, image)
     usage.refund(draft, image.uid, image.gid, image.usage())
+    saved_tpms.delete(draft, image.oid)
     uefi_variables.delete(draft, image.oid)
     verbs.remove(draft, RESOURCE, image)
     draft.delete(orders.ROWS, orders.name(Image.KIND.root, image.oid))

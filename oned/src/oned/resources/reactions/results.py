@@ -24,7 +24,7 @@ from oned.resources.images import adoption, backups, snapshots
 from oned.resources.markets import keys
 from oned.resources.markets.model import App
 from oned.resources.reactions.fencing import jobs
-from oned.resources.vms.backups import transfer
+from oned.resources.vms.backups import encryption, transfer
 from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.domain import graphics
 from oned.resources.vms.lifecycle import engine
@@ -104,13 +104,17 @@ def readable(call: Call, name: str, row: OpenOrder) -> Order:
 def decrypted(call: Call, order: Order) -> Order:
     """Return an order with the secrets that its host needs, in clear text.
 
-    These are a fence device's options, the credentials of a bucket or backup repository, or a VM's
-    context with its OneGate token. The stored order omits or encrypts them.
+    These are a fence device's options, the credentials of a bucket or backup repository, the keys
+    of a saved TPM, or a VM's context with its OneGate token. The stored order omits or encrypts
+    them.
 
     Raises:
         Failure: there are encrypted values, and this server does not have the zone's key.
     """
     work = order["work"]
+    if "tpm_of" in work:
+        work = encryption.with_tpm_keys(call, work)
+        order = {**order, "work": work}
     if work["action"] == POWER_OFF:
         return {**order, "work": jobs.with_device(call, work)}
     if "bucket" in work:

@@ -14,6 +14,8 @@ moves        updates the VMs that join or leave a backup job
 images       reserves and releases the image and quota of a backup
 contents     what a backup holds, and whether those are still the VM's disks
 pauses       warns that a capture will pause the guest
+encryption   the keys for a backup's TPM state and console password
+firmware_state  what backups and restores do with UEFI variables and the TPM
 transfer     handles the image's orders: store, merge, delete
 blueprint    turns a VM into a template, for ``one.image.restore`` and ``one.vm.save``
 """

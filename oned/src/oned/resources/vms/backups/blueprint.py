@@ -57,12 +57,16 @@ _OF_INTERFACE = re.compile(r"ETH([0-9]+)_(\w+)")
 
 
 class Saved(NamedTuple):
-    """A VM as it was when its backup began."""
+    """A VM as it was when its backup began.
+
+    ``firmware`` is the text of the backup's file with UEFI variables and TPM state, if it has one.
+    """
 
     uid: int
     spec: Template
     template: Template
     backups: Backups = NO_BACKUPS
+    firmware: str | None = None
 
     @staticmethod
     def parse(text: str) -> Saved:
@@ -80,7 +84,14 @@ class Saved(NamedTuple):
     @property
     def vm(self) -> Vm:
         """A temporary, nameless ``Vm`` with the saved owner, templates and backup settings."""
-        return Vm(name="", stime=0, **self._asdict())
+        return Vm(
+            name="",
+            stime=0,
+            uid=self.uid,
+            spec=self.spec,
+            template=self.template,
+            backups=self.backups,
+        )
 
 
 def build(

@@ -20,7 +20,9 @@ from oned.model.tables.levels import Level
 from oned.resources.datastores import repositories
 from oned.resources.images import Image, backups
 from oned.resources.images.model import BACKUP_DISKS
+from oned.resources.vms.backups import encryption
 from oned.resources.vms.backups.blueprint import Saved
+from oned.resources.vms.domain import graphics
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import disks
 
@@ -55,7 +57,12 @@ def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
         text = b64decode("".join(result["details"]["description"])).decode()
     except (binascii.Error, UnicodeDecodeError):
         text = ""
-    return Saved.parse(text), {int(name.partition(".")[2]) for name in result["details"]["disks"]}
+    substitute = graphics.unknown_password(call)
+    text = encryption.decrypt_description(call, backups.saved_vm(backup), text, substitute)
+    saved = Saved.parse(text)
+    if "firmware" in result["details"]:
+        saved = saved._replace(firmware="".join(result["details"]["firmware"]))
+    return saved, {int(name.partition(".")[2]) for name in result["details"]["disks"]}
 
 
 def difference(

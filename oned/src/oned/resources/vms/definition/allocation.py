@@ -17,6 +17,7 @@ from oned.resources.vms import callers
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.history import transitions
+from oned.resources.vms.machine import initial_tpm
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import file_images, volumes
@@ -61,7 +62,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
     state = _readiness(vm, [draft.edit(Image, oid) for oid in _image_ids(vm)])
     submit(draft, vm, state, cause=f"created by {call.author.uname}")
-    transitions.warn(draft, vm, *origin.log_lines())
+    transitions.warn(draft, vm, *initial_tpm.claim(draft, vm), *origin.log_lines())
     return vm
 
 

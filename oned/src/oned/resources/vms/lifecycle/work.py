@@ -18,7 +18,7 @@ from oned.resources.vms import domain
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.contextualization import context_paths
 from oned.resources.vms.domain.device_xml import Drive
-from oned.resources.vms.machine import firmware, hardware, initial_variables
+from oned.resources.vms.machine import firmware, hardware, initial_tpm, initial_variables
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links
 from oned.resources.vms.storage import disks, file_images, volumes
@@ -118,6 +118,9 @@ def boot(call: Call, vm: Vm) -> Boot:
     )
     if domain.needs_validation(call, vm):
         order["validate"] = True
+    if saved := initial_tpm.held_by(call, vm):
+        order["tpm_of"] = saved.saved_vm
+        order["initial_tpm"] = saved.encrypted
     if devices := pci.ids_by_address(vm):
         order["pci_devices"] = devices
     if variables := initial_variables.for_host(call, vm):

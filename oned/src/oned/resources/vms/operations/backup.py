@@ -15,9 +15,11 @@ from typing import Literal
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.backups import Await, Capture, SourceDisk
 from oned.model.calls.failures import Failure
+from oned.model.common import sealing
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import Image
-from oned.resources.vms.backups import images, rows, settings, transfer
+from oned.resources.vms.backups import encryption, firmware_state, images, rows, settings, transfer
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -33,6 +35,7 @@ from oned.resources.vms.lifecycle import (
 )
 from oned.resources.vms.lifecycle.declaration import Outcome
 from oned.resources.vms.lifecycle.run import Timeout
+from oned.resources.vms.machine import firmware
 from oned.resources.vms.storage import volumes
 
 COPY_SECONDS = Timeout.BACKUP
@@ -64,7 +67,8 @@ class _Copy(Operation):
         """
         call = run.call
         vm = run.vm
-        return Capture(
+        description = encryption.description(call, vm) if action == "capture" else ""
+        capture = Capture(
             action=action,
             machine=work.machine(call, vm),
             disks=[
@@ -79,8 +83,12 @@ class _Copy(Operation):
             tracks=self.tracks,
             is_live=run.began_in is State.RUNNING,
             freeze=self.freeze,
-            description=b64encode(vm.body().encode()).decode() if action == "capture" else "",
+            description=b64encode(description.encode()).decode(),
         )
+        if call.has(Level.SHARED_FAULTS):
+            capture["may_pause"] = True
+        firmware_state.include(call, vm, capture)
+        return capture
 
     def staging(self, run: Run) -> str:
         """Return the staging directory. It is outside the VM's, which may move or be deleted."""
@@ -97,8 +105,14 @@ class BackUp(_Copy):
     """The guest has stopped."""
 
     def begin(self, run: Run) -> Next:
-        """Reserve the backup's image, start a new history record, and continue with ``capture``."""
+        """Reserve the backup's image, start a new history record, and continue with ``capture``.
+
+        A VM with a TPM also makes the zone depend on its ``one_key``, which encrypts that state.
+        """
         self._reserve(run, self._backup(run))
+        saves_tpm = firmware.tpm_model(run.vm) and run.call.has(Level.SHARED_FAULTS)
+        if saves_tpm and not sealing.pin_key(run.draft):
+            run.call.warn("The TPM's state is left out: the leader lacks the zone's one_key.")
         run.split_record(_HISTORY_ACTION)
         return self.capture
 

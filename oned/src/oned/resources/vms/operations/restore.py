@@ -15,12 +15,14 @@ from oned.agent.protocol.backups import RestoreDisks
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.registry import Registry, integer
+from oned.model.pools import xml
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.images import Image, backups
-from oned.resources.vms.backups import contents, settings
+from oned.resources.vms.backups import contents, firmware_state, settings
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
+from oned.resources.vms.machine import firmware
 from oned.resources.vms.operations.backup import COPY_SECONDS
 from oned.resources.vms.steps.hotplug import devices
 from oned.resources.vms.steps.snapshots import checks, methods
@@ -39,6 +41,8 @@ class RestoreBackup(Operation):
     increment_id: int
     disk_ids: list[int]
     """Empty for all that the backup has, until the operation begins."""
+    with_firmware: bool = False
+    """The UEFI variables and the TPM's state are restored too."""
 
     def begin(self, run: Run) -> Next:
         """Choose and validate the increment and the disks, and continue with ``restore``.
@@ -70,6 +74,9 @@ class RestoreBackup(Operation):
             checks.image_rights(run, disk)
         checks.no_system_snapshots(vm, "restore a backup")
         self._check_identity(run, image, is_chosen=is_chosen)
+        self.with_firmware = not is_chosen and firmware_state.goes_with(run.call, vm, self.disk_ids)
+        if firmware.state_files(vm) and not self.with_firmware:
+            run.call.warn("Only disks are restored. The VM keeps its UEFI variables and any TPM.")
         run.split_record(_HISTORY_ACTION)
         vm.backups = vm.backups.without_chain()
         return self.restore
@@ -80,8 +87,13 @@ class RestoreBackup(Operation):
         return self._order(run, "restore-disks")
 
     @restore.result
-    def restored(self, _run: Run, result: Result) -> Next:
-        """Commit on success, and otherwise have the host clean up."""
+    def restored(self, run: Run, result: Result) -> Next:
+        """Commit on success, and otherwise have the host clean up.
+
+        If the backup's UEFI variables or TPM state could not be used, set the VM's ERROR.
+        """
+        if reasons := result.get("details", {}).get("unrestored"):
+            run.error(xml.printable(f"RESTORE: The disks are restored. {reasons}"))
         return COMMIT if result["outcome"] == "done" else self.settle
 
     @step(None, seconds=COPY_SECONDS)
@@ -129,13 +141,16 @@ class RestoreBackup(Operation):
         """Build the host's work that restores the disks, or cleans up after a failed restore."""
         call = run.call
         image = run.call.view(Image, self.image_id)
-        return RestoreDisks(
+        order = RestoreDisks(
             action=action,
             machine=work.machine(call, run.vm),
             disks=[volumes.reference(call, disk) for disk in self._disks(run)],
             repository=backups.repository(call, image),
             chain=backups.chain(image, self.increment_id),
         )
+        if self.with_firmware:
+            firmware_state.include(call, run.vm, order)
+        return order
 
 
 def register(registry: Registry) -> None:
