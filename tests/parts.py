@@ -354,10 +354,11 @@ SLOW = (
         "vm-backups",
         (
             "tests/cloud/test_backups.py",
+            "tests/cloud/test_firmware_backups.py",
             "tests/oned/processes/test_vm_backups.py",
             "tests/s3/test_restic_bucket.py",
         ),
-        needs=("host lab", "S3 server"),
+        needs=("host lab", "UEFI guest", "S3 server"),
         workers_per_cpu=1,
     ),
     Part(
