@@ -44,6 +44,7 @@ async def test_hosts_move_between_clusters(typed):
         "HIGH AVAILABILITY",
     ]
     assert "TOTAL CPUs: 0" in shown
+    assert "BEST CPU MODEL" not in shown
 
 
 async def test_states_of_hosts(typed):

@@ -38,6 +38,7 @@ ADDED = {
         "UEFI_FIRMWARE",
         "UEFI_MACHINES",
         "MACHINE_ALIASES",
+        "GUEST_CPU_FEATURES",
         "SECURITY_GROUP_RULE",
         "SHARED",
     ),

@@ -262,6 +262,9 @@ NAMES = {
         "oned.compat.retired:network_switch"
     ),
     "oned.resources.vms.definition.spec:LATER": "oned.compat.retired:LATER",
+    "oned.resources.vms.domain.cpu:cluster_model": (
+        "oned.resources.vms.machine.cpu_settings:cluster_model"
+    ),
     "oned.resources.vms.domain:Drive": "oned.resources.vms.domain.device_xml:Drive",
     "oned.resources.vms.history.transitions:COMMAND_SECONDS": (
         "oned.resources.vms.lifecycle.run:COMMAND_SECONDS"

@@ -1,6 +1,8 @@
 """The machine types and CPU models that a host offers, as OpenNebula's host attributes.
 
-Sunstone fills the menus of its forms with them. MACHINE_ALIASES is ours: ``pc:pc-i440fx-7.2``.
+Sunstone fills the menus of its forms with them. Two are ours: MACHINE_ALIASES, such as
+``pc:pc-i440fx-7.2``, and GUEST_CPU_FEATURES. The latter has the features that the hypervisor can
+give a guest, while KVM_CPU_FEATURES has those of the physical CPU.
 """
 
 from __future__ import annotations
@@ -22,11 +24,12 @@ async def attributes(hypervisor: str) -> dict[str, str]:
         domain = await _ask("domcapabilities", "--virttype", hypervisor)
     except (Failed, Unavailable):
         return {}
-    try:
-        cpu = await _ask("cpu-baseline", "/proc/self/fd/0", "--features", text=host)
-    except (Failed, Unavailable):  # libvirt cannot expand the models of every architecture.
-        cpu = "<cpu/>"
-    return parse(host, domain, cpu, os.uname().machine)
+    cpu = await _expand_cpu(host, "cpu-baseline")
+    guest_cpu = await _expand_cpu(domain, "hypervisor-cpu-baseline", "--virttype", hypervisor)
+    return {
+        **parse(host, domain, cpu, os.uname().machine),
+        "GUEST_CPU_FEATURES": _features(guest_cpu),
+    }
 
 
 def parse(host: str, domain: str, cpu: str, architecture: str) -> dict[str, str]:
@@ -35,7 +38,7 @@ def parse(host: str, domain: str, cpu: str, architecture: str) -> dict[str, str]
     ``host`` is the output of ``capabilities``, ``domain`` of ``domcapabilities``, and ``cpu`` of
     ``cpu-baseline``.
     """
-    capabilities, offers, baseline = map(ET.fromstring, (host, domain, cpu))
+    capabilities, offers = map(ET.fromstring, (host, domain))
     machines = capabilities.findall(f"guest/arch[@name='{architecture}']//machine")
     aliases = (
         f"{machine.text}:{name}" for machine in machines if (name := machine.get("canonical"))
@@ -48,10 +51,23 @@ def parse(host: str, domain: str, cpu: str, architecture: str) -> dict[str, str]
         "KVM_CPU_MODELS": " ".join(
             model.text or "" for model in models if model.get("usable") != "no"
         ),
-        "KVM_CPU_FEATURES": ",".join(
-            feature.attrib["name"] for feature in baseline.iterfind("feature[@policy='require']")
-        ),
+        "KVM_CPU_FEATURES": _features(cpu),
     }
+
+
+def _features(cpu: str) -> str:
+    """Return the required features in a CPU's XML, separated by commas."""
+    root = ET.fromstring(cpu)  # noqa: S314 (from the host's own libvirt)
+    required = root.iterfind("feature[@policy='require']")
+    return ",".join(feature.attrib["name"] for feature in required)
+
+
+async def _expand_cpu(capabilities: str, command: str, *options: str) -> str:
+    """Return the XML of the CPU in ``capabilities`` with all its features; none if virsh fails."""
+    try:
+        return await _ask(command, "/proc/self/fd/0", "--features", *options, text=capabilities)
+    except (Failed, Unavailable):  # libvirt cannot expand the models of every architecture.
+        return "<cpu/>"
 
 
 async def _ask(*arguments: str, text: str = "") -> str:

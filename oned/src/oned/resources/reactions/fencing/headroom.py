@@ -2,16 +2,25 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import compress
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
-from oned.model.calls.slices import QUERY, Steps
+from oned.model.calls.slices import OBJECT, QUERY, Steps
 from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.vms.machine import cpus
+from oned.resources.vms.model import Vm
 
 _BOOKED = (
-    "SELECT memory_kb, cpu FROM placements"
+    "SELECT vm, memory_kb, cpu, NULL FROM placements"
+    " WHERE vm IN (SELECT value FROM json_each(?)) AND host_id = ? AND role = 'home'"
+)
+_BOOKED_WITH_CPU_MODEL = (
+    "SELECT vm, memory_kb, cpu, substr(body, instr(body, '<CPU_MODEL>'),"
+    " instr(body, '</CPU_MODEL>') - instr(body, '<CPU_MODEL>'))"
+    " FROM placements JOIN vm_pool ON oid = vm"
     " WHERE vm IN (SELECT value FROM json_each(?)) AND host_id = ? AND role = 'home'"
 )
 
@@ -24,8 +33,9 @@ class Size(NamedTuple):
 def without_room(call: Call, hosts: Sequence[Host]) -> Steps[dict[int, int]]:
     """Return, by host ID, how many of a host's VMs would fit on no other host if it failed.
 
-    Only the free CPU and memory of MONITORED ``hosts`` with the same hypervisor count. The
-    generator yields the cost of each step, so that the server can pause.
+    Only the free CPU and memory of MONITORED ``hosts`` with the same hypervisor count, and only
+    of those that have a VM's CPU model. The generator yields the cost of each step, so that the
+    server can pause.
     """
     offers = sorted(
         (
@@ -35,14 +45,50 @@ def without_room(call: Call, hosts: Sequence[Host]) -> Steps[dict[int, int]]:
         ),
         reverse=True,
     )
+    alike: defaultdict[object, list[Host]] = defaultdict(list)
+    for host in hosts:
+        default = tuple((host.template.vector("CPU_MODEL") or {}).items())
+        alike[cpus.offer(host), default].append(host)
     left = {}
     for host in hosts:
-        rows = call.reader.rows(_BOOKED, (str(sorted(host.vms)), host.oid))
-        booked = Counter(Size(int(memory_kb or 0), int(cpu or 0)) for memory_kb, cpu in rows)
-        others = (free for free, oid, vm_mad in offers if oid != host.oid and vm_mad == host.vm_mad)
-        left[host.oid] = pack(booked, others)
-        yield QUERY + len(offers)  # In a full cluster, it tries all of them.
+        booked = yield from _by_unsuitable_hosts(call, host, list(alike.values()))
+        left[host.oid] = 0
+        for excluded in booked:
+            # All VMs that cannot use these hosts compete for the remaining ones.
+            rivals = (sizes for unsuitable, sizes in booked.items() if unsuitable >= excluded)
+            others = (
+                free
+                for free, oid, vm_mad in offers
+                if oid != host.oid and vm_mad == host.vm_mad and oid not in excluded
+            )
+            left[host.oid] = max(left[host.oid], pack(sum(rivals, Counter[Size]()), others))
+            yield QUERY + len(offers)  # In a full cluster, it tries all of them.
     return left
+
+
+def _by_unsuitable_hosts(
+    call: Call, host: Host, kinds: Sequence[Sequence[Host]]
+) -> Steps[dict[frozenset[int], Counter[Size]]]:
+    """Count a host's VMs by size, grouped by the IDs of the hosts that lack their CPU.
+
+    ``kinds`` are the cluster's hosts, grouped by their CPU. To stay cheap, only one VM for each
+    CPU_MODEL is loaded, and none if all hosts are alike. The empty set is always a key.
+    """
+    query = _BOOKED_WITH_CPU_MODEL if len(kinds) > 1 else _BOOKED
+    rows = call.reader.rows(query, (str(sorted(host.vms)), host.oid))
+    unsuitable: dict[object, frozenset[int]] = {None: frozenset()}
+    booked: dict[frozenset[int], Counter[Size]] = {frozenset(): Counter()}
+    for oid, memory_kb, cpu, cpu_model in rows:
+        if cpu_model not in unsuitable:
+            refusal = cpus.boot_refusals(call, call.load(Vm, int(oid or 0)))
+            # A VM's own host is judged more leniently, so it does not represent its kind.
+            samples = (kind[-1] if kind[0] is host else kind[0] for kind in kinds)
+            refused = compress(kinds, map(refusal, samples))
+            unsuitable[cpu_model] = frozenset(other.oid for kind in refused for other in kind)
+            booked.setdefault(unsuitable[cpu_model], Counter())
+            yield OBJECT * len(kinds)
+        booked[unsuitable[cpu_model]][Size(int(memory_kb or 0), int(cpu or 0))] += 1
+    return booked
 
 
 def pack(counts: Mapping[Size, int], free: Iterable[Size]) -> int:

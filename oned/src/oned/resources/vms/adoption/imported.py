@@ -22,8 +22,7 @@ from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
 from oned.resources.networks.drivers import DRIVERS, Driver
 from oned.resources.vms.adoption import imported_devices, imported_disks, imported_hardware
-from oned.resources.vms.domain import cpu
-from oned.resources.vms.machine import firmware, hardware
+from oned.resources.vms.machine import cpu_settings, firmware, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.snapshots import records
 from oned.resources.vms.storage import stored_files
@@ -204,7 +203,7 @@ def apply(draft: Draft, vm: Vm, found: Findings) -> None:
         if (reserved := found["reserved"].get(device, -1)) >= tree.next_id:
             records.set_tree(draft, vm, disk_id, replace(tree, next_id=reserved + 1))
     cluster = Cluster.load(draft.call.reader, vm.current_history.cid)  # A stored VM's may be gone.
-    has_evc = cluster is not None and bool(cpu.cluster_model(cluster, vm))
+    has_evc = cluster is not None and bool(cpu_settings.cluster_model(cluster, vm))
     definition = "".join(found["definition"])
     imported_hardware.keep(vm, definition, keeps_cpu=not has_evc)
     if (former := imported_hardware.parse(definition)) is not None:

@@ -10,7 +10,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Capacity, Host
 from oned.resources.vms import lifecycle
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.machine import architectures, booted, software
+from oned.resources.vms.machine import architectures, software
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files, volumes
 
@@ -78,9 +78,7 @@ def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -
     if host.target is None:
         raise not_supported(f"VM_MAD {host.vm_mad}", attribute="HOST_ID")
     architectures.check(vm, host)
-    software.check(draft.call, vm, host)
-    if stored_files.has_memory(vm):
-        booted.check(draft.call, vm, host)
+    software.check(draft.call, vm, host, keeps_memory=stored_files.has_memory(vm))
     if not datastore.is_system:
         raise action_error(
             f"datastore [{datastore.oid}] is not a system datastore.", attribute="DATASTORE_ID"

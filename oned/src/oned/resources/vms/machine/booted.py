@@ -1,6 +1,6 @@
-"""Records the exact machine type with which a guest has booted, and checks hosts against it.
+"""Records the machine type and CPU with which a guest has booted, and checks hosts against them.
 
-The guest's memory can only be migrated to, or restored on, a QEMU that has that type.
+The guest's memory can only be migrated to, or restored on, a host that has both.
 """
 
 from __future__ import annotations
@@ -12,40 +12,48 @@ from oned.model.calls.failures import action_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Host
-from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine import cpus, hardware
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
 
 def record(call: Call, vm: Vm) -> None:
-    """Set OS/BOOTED_MACHINE to the exact machine type with which the VM has just booted.
+    """Set OS/BOOTED_MACHINE and OS/BOOTED_CPU to those with which the VM has just booted.
 
-    The item is removed if the host does not report that type. Does nothing until all servers of the
-    zone support the item.
+    An item is removed if the host reports too little, and left alone until all servers of the zone
+    support it.
     """
-    if not call.has(Level.FITNESS):
-        return
-    if machine := _at_home(call, vm):
-        hardware.set_item(vm, "OS", hardware.BOOTED_MACHINE, machine)
-    elif hardware.BOOTED_MACHINE in (system := hardware.section(vm, "OS")):
-        vm.spec.set("OS", Vector(checks.given({**system, hardware.BOOTED_MACHINE: ""})))
+    if call.has(Level.FITNESS):
+        _store(vm, hardware.BOOTED_MACHINE, _at_home(call, vm))
+    if call.has(Level.SHARED_FAULTS):
+        _store(vm, hardware.BOOTED_CPU, cpus.at_home(call, vm).format())
+
+
+def _store(vm: Vm, key: str, value: str) -> None:
+    """Set an item of the VM's OS, or remove it if ``value`` is empty."""
+    if value:
+        hardware.set_item(vm, "OS", key, value)
+    elif key in (system := hardware.section(vm, "OS")):
+        vm.spec.set("OS", Vector(checks.given({**system, key: ""})))
 
 
 def refusals(call: Call, vm: Vm, *, keeps_memory: bool) -> Callable[[Host], str]:
     """Return a function that gives the reason why a host cannot load the guest's memory, or "".
 
-    Without ``keeps_memory`` it accepts every host. A guest without a recorded machine type, such as
-    an imported one, counts as booted on its current host.
+    Without ``keeps_memory`` it accepts every host. A guest without a record of its boot, such as an
+    imported one, counts as booted on its current host.
     """
-    machine = ""
-    if keeps_memory and vm.record:
-        machine = hardware.section(vm, "OS").get(hardware.BOOTED_MACHINE) or _at_home(call, vm)
+    if not (keeps_memory and vm.record):
+        return lambda _host: ""
+    machine = hardware.section(vm, "OS").get(hardware.BOOTED_MACHINE) or _at_home(call, vm)
+    cpu = cpus.of_last_boot(call, vm)
 
     def refusal(host: Host) -> str:
-        """Return a message if the host's list of machine types lacks the guest's, or else ""."""
-        if not machine or machine in (host.template.get("KVM_MACHINES") or machine).split():
-            return ""
-        return f"No machine type {machine}, with which the guest has booted"
+        """Return a message if the host lacks the guest's machine type or CPU, or else ""."""
+        lack = cpus.offer(host).lack(cpu)
+        if machine and machine not in (host.template.get("KVM_MACHINES") or machine).split():
+            lack = lack or f"No machine type {machine}"
+        return lack and f"{lack}, with which the guest has booted"
 
     return refusal
 
@@ -53,9 +61,12 @@ def refusals(call: Call, vm: Vm, *, keeps_memory: bool) -> Callable[[Host], str]
 def check(call: Call, vm: Vm, host: Host) -> None:
     """Refuse another host that could not load the guest's memory."""
     if lack := refusals(call, vm, keeps_memory=True)(host):
+        if cpus.offer(host).lack(cpus.of_last_boot(call, vm)):
+            advice = "Choose another host, or power the VM off and give it a CPU that both have"
+        else:
+            advice = "Upgrade QEMU there, or power the VM off before it moves"
         raise action_error(
-            f"VM [{vm.oid}] cannot keep its memory on host [{host.oid}]: {lack}. Upgrade QEMU"
-            " there, or power the VM off before it moves",
+            f"VM [{vm.oid}] cannot keep its memory on host [{host.oid}]: {lack}. {advice}",
             attribute="HOST_ID",
         )
 

@@ -8,6 +8,7 @@ CPU_MODEL apply.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from itertools import chain
 
 from oned.model.calls.call import Call
@@ -83,6 +84,14 @@ def pin(call: Call, vm: Vm, host: Host) -> bool:
     if vectors := to_pin(call, vm, host):
         hardware.store_defaults(vm, vectors)
     return bool(vectors)
+
+
+def as_deployed(call: Call, vm: Vm, host: Host) -> Vm:
+    """Return a copy of the VM with the defaults that ``pin`` would add; the VM itself if none."""
+    if vectors := to_pin(call, vm, host):
+        vm = replace(vm, spec=vm.spec.copy())
+        hardware.store_defaults(vm, vectors)
+    return vm
 
 
 def to_pin(call: Call, vm: Vm, host: Host) -> dict[str, dict[str, str]]:

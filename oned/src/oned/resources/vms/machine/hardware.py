@@ -65,6 +65,9 @@ BOOTED_MACHINE = "BOOTED_MACHINE"
 SCSI_CONTEXT = "Q35_SCSI_CONTEXT"
 """The item of OS that puts the context CD on the bus of ``sd`` disks, if the machine is q35."""
 
+BOOTED_CPU = "BOOTED_CPU"
+"""The item of OS with the CPU model and features of the last boot, such as "Nehalem +aes"."""
+
 _NEW = "2"
 _IMPORTED = "imported"
 _UEFI_ON_Q35 = "3"
@@ -72,7 +75,7 @@ _UEFI_ON_Q35 = "3"
 
 INTERNAL_ITEMS = (
     *("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS),
-    *(VARIABLES, BOOTED_MACHINE, SCSI_CONTEXT),
+    *(VARIABLES, BOOTED_MACHINE, BOOTED_CPU, SCSI_CONTEXT),
 )
 """The items of OS that ``resolve`` does not take from a template."""
 

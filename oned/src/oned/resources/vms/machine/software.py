@@ -1,4 +1,4 @@
-"""Compares the emulator, machine type, firmware and TPM of a VM with what a host reports.
+"""Compares the emulator, machine type, firmware, TPM and CPU of a VM with what a host reports.
 
 What a host does not report counts as present: older agents report less.
 """
@@ -6,14 +6,13 @@ What a host does not report counts as present: older agents report less.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.resources.hosts.model import Host
 from oned.resources.settings.vm_settings.fields import ARM
-from oned.resources.vms.machine import defaults, firmware, hardware
+from oned.resources.vms.machine import booted, cpus, defaults, firmware, hardware
 from oned.resources.vms.model import Vm, cached_by_spec
 
 
@@ -28,19 +27,31 @@ class _Needs(NamedTuple):
     has_tpm: bool
 
 
-def refusals(vm: Vm, call: Call | None = None) -> Callable[[Host], str]:
-    """Return a function that names the software that a host lacks for the VM, or gives "".
+def refusals(
+    vm: Vm, call: Call | None = None, *, keeps_memory: bool = False
+) -> Callable[[Host], str]:
+    """Return a function that names what a host lacks for the VM, or gives "".
 
-    With ``call``, the hardware defaults of each host, its cluster and the zone are applied first.
+    Without ``call``, the CPU is not compared, and no defaults of the host, its cluster or the zone
+    apply. With ``keeps_memory``, the host needs the CPU and machine type of the guest's last boot,
+    and otherwise the CPU of its next one.
     """
-    own = _needs(vm)
+    lack_of_software = _software_refusals(vm, call)
+    if call is None:
+        return lack_of_software
+    if keeps_memory:
+        lack_of_machine = booted.refusals(call, vm, keeps_memory=True)
+    else:
+        lack_of_machine = cpus.boot_refusals(call, vm)
+    return lambda host: lack_of_software(host) or lack_of_machine(host)
+
+
+def _software_refusals(vm: Vm, call: Call | None) -> Callable[[Host], str]:
+    """Return a function that names the software that a host lacks for the VM, or gives ""."""
 
     def refusal(host: Host) -> str:
         """Return a message about the first software that the host lacks for the VM, or ""."""
-        needs = own
-        if call and (pinned := defaults.to_pin(call, vm, host)):
-            hardware.store_defaults(trial := replace(vm, spec=vm.spec.copy()), pinned)
-            needs = _needs(trial)
+        needs = _needs(defaults.as_deployed(call, vm, host) if call else vm)
         lack = _lack_of_qemu(needs, host)
         if lack and not (vm.spec.get("EMULATOR") or (call and _has_other_emulator(call, vm, host))):
             return lack
@@ -51,16 +62,31 @@ def refusals(vm: Vm, call: Call | None = None) -> Callable[[Host], str]:
     return refusal
 
 
-def check(call: Call, vm: Vm, host: Host) -> None:
-    """Raise ``Failure`` if the host reports that it lacks software that the VM needs.
+def check(call: Call, vm: Vm, host: Host, *, keeps_memory: bool = False) -> None:
+    """Raise ``Failure`` if the host reports that it lacks software or a CPU that the VM needs.
 
-    That is the emulator, machine type, firmware or TPM. The first two are not checked if the VM or
-    its defaults set an EMULATOR.
+    The emulator and a named machine type are not checked if the VM or its defaults set an EMULATOR.
+    ``keeps_memory`` means that the guest continues there without a boot.
     """
-    if lack := refusals(vm, call)(host):
+    if lack := _software_refusals(vm, call)(host):
         raise action_error(
             f"VM [{vm.oid}] cannot boot on host [{host.oid}]: {lack}. Install it, or see `onehost"
             f" check {host.oid}`. After the fix, run: onehost forceupdate {host.oid}",
+            attribute="HOST_ID",
+        )
+    if keeps_memory:
+        booted.check(call, vm, host)
+    else:
+        check_cpu(call, vm, host)
+
+
+def check_cpu(call: Call, vm: Vm, host: Host) -> None:
+    """Raise ``Failure`` if the host lacks the CPU model or a feature of the VM's next boot."""
+    if lack := cpus.boot_refusals(call, vm)(host):
+        raise action_error(
+            f"VM [{vm.oid}] cannot boot on host [{host.oid}]: {lack}. Choose another host, or"
+            f" change CPU_MODEL or the cluster's EVC_MODE: `onecluster show {host.cluster_id}`"
+            " names the best model that all its hosts have",
             attribute="HOST_ID",
         )
 

@@ -22,7 +22,7 @@ from oned.resources.vms.capacity.dedicated import booking
 from oned.resources.vms.definition import spec
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role, last_booking
-from oned.resources.vms.machine import architectures, booted, software
+from oned.resources.vms.machine import architectures, software
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import owners
 from oned.resources.vms.scheduler.choice import DatastoreOffer, Request
@@ -43,8 +43,8 @@ def build_request(
 ) -> Request:
     """Return the capacity that a VM needs, and the tests that its first or next host must pass.
 
-    For a VM that already has a host, the console port and the right to its datastore are not
-    tested: it keeps the datastore, and the migration reserves the port.
+    For a VM that already has a host, the right to its datastore is not tested, since it keeps the
+    datastore. Its console port is tested only if its template named it: any other can change.
 
     ``keeps_memory`` means that the guest moves without a reboot. ``checks_quota`` also tests
     cluster quotas. ``planned`` has the target hosts of other VMs whose migrations have not begun,
@@ -52,12 +52,13 @@ def build_request(
     """
     moves = vm.lifecycle_state.is_on_host
     may = owners.rights(call, owners.of(call, vm))
-    port = None if moves else vnc_ports.port_of(vm)
+    port = vnc_ports.port_of(vm)
+    if moves and port is not None and not vnc_ports.was_requested(Draft(call), vm, port):
+        port = None
     placed = PLACEMENTS.find(call.reader, vm=vm.oid) if vm.record else ()
     hardware = booking.refusals(call, vm, last_booking(placed), keeps_memory=keeps_memory)
-    missing = software.refusals(vm, call)
     has_memory = keeps_memory or stored_files.may_have_checkpoint(vm)
-    incompatible = booted.refusals(call, vm, keeps_memory=has_memory)
+    missing = software.refusals(vm, call, keeps_memory=has_memory)
     group = affinity.load(call, vm, moves=moves, planned=planned)
     quota = cache(partial(_quota_refusal, call, vm)) if checks_quota else None
     # After a host failure, restarting some of the affined VMs is better than restarting none.
@@ -65,11 +66,10 @@ def build_request(
     needs = demand.capacity(vm)
 
     def refusal(oid: int) -> str:
-        """Return why software, affinity rules or a cluster quota exclude host ``oid``, or ""."""
+        """Return why software, CPU, affinity rules or a quota exclude host ``oid``, or ""."""
         host = offers.hosts[oid]
         return (
             missing(host)
-            or incompatible(host)
             or (group and group.refusal(oid))
             or (quota and quota(host.cluster_id))
             or ""

@@ -14,7 +14,7 @@ from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.lifecycle import deployment
-from oned.resources.vms.machine import architectures, booted, software
+from oned.resources.vms.machine import architectures, software
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration.tables import ROUTES
 from oned.resources.vms.storage import stored_files, volumes
@@ -39,9 +39,8 @@ def check_target(
         )
     architectures.check(vm, host)
     if host.oid != record.hid:
-        software.check(call, vm, host)
-        if keeps_memory or stored_files.may_have_checkpoint(vm):
-            booted.check(call, vm, host)
+        has_memory = keeps_memory or stored_files.may_have_checkpoint(vm)
+        software.check(call, vm, host, keeps_memory=has_memory)
     clusters = spec.clusters(call, vm)
     if clusters is not None and host.cluster_id not in clusters:
         raise action_error(

@@ -1,0 +1,210 @@
+"""Compares the CPU of an x86 guest with the models and features that hosts report.
+
+A wrong refusal cannot be overridden, while libvirt still checks whatever passes here. So anything
+uncertain passes: a list that a host does not report, another architecture, and a CPU that RAW XML
+describes.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from functools import lru_cache
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.resources.clusters import Cluster
+from oned.resources.hosts.model import Host
+from oned.resources.settings.vm_settings.fields import ARM, CPU_MODES
+from oned.resources.vms.machine import cpu_settings, hardware
+from oned.resources.vms.machine.defaults import Defaults, as_deployed
+from oned.resources.vms.model import Vm
+from oned.template import cpu_models
+
+_EMULATOR = "qemu"
+"""The VM_MAD of hosts that emulate the CPU."""
+
+_RAW_CPU = re.compile(r"<cpu[\s>]")
+_FEATURES_SHOWN = 5
+_ALIASES = {
+    "sse3": "pni",
+    "sse4-1": "sse4.1",
+    "sse4-2": "sse4.2",
+    "pclmulqdq": "pclmuldq",
+    "xd": "nx",
+    "i64": "lm",
+    "ffxsr": "fxsr-opt",
+}
+
+_ADDED_BY_KVM = (
+    "amd-ssbd,amd-stibp,arat,arch-capabilities,hypervisor,ibpb,ibrs,spec-ctrl,ssbd,stibp,"
+    "tsc-deadline,tsc_adjust,umip,virt-ssbd,x2apic"
+)
+"""Features that KVM may give a guest although the physical CPU does not list them."""
+
+_PASSED_THROUGH = cpu_models.INSTRUCTION_SETS | {"hle", "pcid", "pdpe1gb", "rtm", "svm", "vmx"}
+"""The features that are compared for a guest with its host's CPU."""
+
+
+class Cpu(NamedTuple):
+    """A CPU that a host must offer. ``model`` is empty if only the features are compared."""
+
+    model: str = ""
+    features: frozenset[str] = frozenset()
+
+    @classmethod
+    def parse(cls, text: str) -> Cpu:
+        """Read the result of ``format``."""
+        model, *features = (word.strip() for word in text.split("+"))
+        return cls(model, frozenset(features))
+
+    def format(self) -> str:
+        """Return a text such as "Nehalem +aes +pcid"."""
+        return " +".join((self.model, *sorted(self.features))).strip()
+
+    def as_features(self) -> Cpu:
+        """Return a copy that needs the model's instruction sets in place of the model."""
+        return Cpu("", self.features | cpu_models.instruction_sets(self.model))
+
+
+class Offer(NamedTuple):
+    """The CPUs that a host gives to guests. An empty set means that it is not reported.
+
+    Attributes:
+        features: those that a guest can get.
+        accepted_features: those that libvirt lets a guest ask for, which may be more.
+    """
+
+    models: frozenset[str] = frozenset()
+    features: frozenset[str] = frozenset()
+    accepted_features: frozenset[str] = frozenset()
+
+    def lack(self, cpu: Cpu) -> str:
+        """Return a message that names the missing model or features, or "" if none is missing."""
+        if cpu.model and self.models and cpu.model not in self.models:
+            return f"No CPU model {cpu.model}"
+        if self.features and (missing := sorted(cpu.features - self.accepted_features)):
+            more = ",..." if len(missing) > _FEATURES_SHOWN else ""
+            return f"No CPU feature {','.join(missing[:_FEATURES_SHOWN])}{more}"
+        return ""
+
+
+def offer(host: Host) -> Offer:
+    """Return the x86 CPU models and features that a host reports for its guests."""
+    read = host.template.get
+    if read("ARCH") == ARM:
+        return Offer()
+    if host.vm_mad == _EMULATOR:  # its physical CPU does not matter
+        return _parse_offer(read("KVM_CPU_MODELS"), read("GUEST_CPU_FEATURES"), "", "")
+    names = ("KVM_CPU_MODELS", "GUEST_CPU_FEATURES", "KVM_CPU_MODEL", "KVM_CPU_FEATURES")
+    return _parse_offer(*map(read, names))
+
+
+def boot_refusals(call: Call, vm: Vm) -> Callable[[Host], str]:
+    """Return a function that names what a host's CPU lacks for the VM's next boot, or gives "".
+
+    An emulator boots any model, and drops the features that it lacks. So such a host is refused
+    only if another emulating host of its cluster lacks nothing.
+    """
+    emulated: dict[int, set[Offer]] = {}
+
+    def refusal(host: Host) -> str:
+        """Return a message about the CPU model or features that the host lacks, or ""."""
+        offered = offer(host)
+        if not any(offered) or not offered.lack(cpu := _wanted(call, vm, host)):
+            return ""
+        if _boots_although_unlisted(call, vm, cpu.model):
+            if vm.lifecycle_state.is_on_host and host.oid == vm.current_history.hid:
+                return ""
+            cpu = cpu.as_features()
+        if host.vm_mad == _EMULATOR:
+            if host.cluster_id not in emulated:
+                emulated[host.cluster_id] = _emulated_offers(call, host.cluster_id)
+            if all(other.lack(cpu) for other in emulated[host.cluster_id]):
+                return ""
+        return offered.lack(cpu)
+
+    return refusal
+
+
+def of_last_boot(call: Call, vm: Vm) -> Cpu:
+    """Return the CPU that the memory of a deployed VM's guest needs.
+
+    A guest without a recorded CPU, such as an imported one, counts as booted on its last host.
+    """
+    recorded = hardware.section(vm, "OS").get(hardware.BOOTED_CPU)
+    return Cpu.parse(recorded) if recorded else at_home(call, vm)
+
+
+def at_home(call: Call, vm: Vm) -> Cpu:
+    """Return the CPU that a boot on the VM's last host gets, as far as that host reports it."""
+    home = call.peek(Host, vm.current_history.hid)
+    if home is None or not any(offered := offer(home)):
+        return Cpu()
+    cpu = _wanted(call, vm, home)
+    if cpu.model not in offered.models:
+        cpu = cpu.as_features()
+    return Cpu(cpu.model, cpu.features & offered.features)
+
+
+def _wanted(call: Call, vm: Vm, host: Host) -> Cpu:
+    """Return the CPU that the VM asks for on a host, with the defaults that apply there."""
+    vm = as_deployed(call, vm, host)
+    defaults = Defaults(call, vm, host)
+    raw = hardware.effective(vm, "RAW").get("DATA", "") + defaults.single("RAW")
+    if hardware.is_arm(vm) or _RAW_CPU.search(raw):
+        return Cpu()
+    model, flags = cpu_settings.resolve(call, vm, host, is_kvm=host.vm_mad == "kvm")
+    removed = {_canonical(name) for name, is_required in flags.items() if not is_required}
+    cpu = Cpu(model, frozenset(map(_canonical, flags)))
+    if model in CPU_MODES.words:
+        cpu = Cpu("", cpu.features | (offer(host).features & _PASSED_THROUGH))
+    elif removed or model == "qemu64" or vm.spec.get("EMULATOR") or defaults.single("EMULATOR"):
+        # The list of models does not decide: a removed feature may be the one that the host lacks,
+        # Intel hosts may omit QEMU's default model, and another emulator has other models.
+        cpu = cpu.as_features()
+    return Cpu(cpu.model, cpu.features - removed)
+
+
+def _boots_although_unlisted(call: Call, vm: Vm, model: str) -> bool:
+    """Return True if the VM may have booted with ``model`` on its last host, which omits it.
+
+    libvirt calls a model unusable if QEMU misses any of its features, but checks fewer at a boot.
+    """
+    home = call.peek(Host, vm.current_history.hid) if vm.record else None
+    if home is None or not offer(home).lack(Cpu(model)):
+        return False
+    return not of_last_boot(call, vm).model
+
+
+def _emulated_offers(call: Call, cluster_id: int) -> set[Offer]:
+    """Return the distinct offers of a cluster's emulating hosts that report their models."""
+    hosts = (call.peek(Host, oid) for oid in sorted(call.view(Cluster, cluster_id).hosts))
+    offers = (offer(host) for host in hosts if host and host.vm_mad == _EMULATOR)
+    return {offered for offered in offers if offered.models}
+
+
+@lru_cache(maxsize=64)
+def _parse_offer(models: str, features: str, physical_model: str, physical_features: str) -> Offer:
+    """Build an ``Offer`` from a host's lists for guests, and the attributes of its physical CPU.
+
+    Without ``features``, they are derived from the physical ones, which may omit those of a model.
+    """
+    names = frozenset(f"{models} {physical_model}".split())
+    for_guests = _parse_features(features)
+    if physical_features and not features:
+        implied = map(cpu_models.instruction_sets, names)
+        for_guests = _parse_features(f"{physical_features},{_ADDED_BY_KVM}").union(*implied)
+    accepted = for_guests | _parse_features(physical_features)
+    return Offer(names if models else frozenset(), for_guests, accepted)
+
+
+def _parse_features(text: str) -> frozenset[str]:
+    """Return the canonical names in a list that commas or spaces separate."""
+    return frozenset(map(_canonical, text.replace(",", " ").split()))
+
+
+def _canonical(feature: str) -> str:
+    """Return one spelling for the names that libvirt, QEMU and Linux have for a feature."""
+    name = feature.lower().replace("_", "-")
+    return _ALIASES.get(name, name)
