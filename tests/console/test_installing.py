@@ -5,10 +5,11 @@ from __future__ import annotations
 import subprocess
 
 import pytest
+from lxml import etree
 from playwright.sync_api import expect
 
 from lab.cloudlab import gates
-from lab.cloudlab.cloud import DATASTORES, NAME, settle
+from lab.cloudlab.cloud import DATASTORES, NAME, settle, vm_template
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.servers import Fault
 from lab.hostlab import guests
@@ -67,6 +68,13 @@ def test_from_an_uploaded_iso_to_a_clone(cloud, zone, visit, tmp_path):
     tenant.answer("Datastore", NAME, dialog)
     tenant.button("Upload").click()
     page.get_by_role("link", name="Install a VM").click()
+    tenant.answer("System", "Windows 11")
+    expect(page.get_by_label("Disk size", exact=True)).to_have_value("64")
+    expect(page.get_by_label("Devices")).to_have_value("emulated")
+    tenant.inspect("install-windows")
+    tenant.answer("System", "Linux")
+    expect(page.get_by_label("Devices")).to_have_value("virtio")
+    model = page.get_by_label("CPU model").input_value()
     answers = {"Name": "web", "vCPUs": "1", "CPU share": "0.1", "Datastore": NAME}
     units = {"Unit of Memory": "MB", "Memory": "32", "Unit of Disk size": "MB", "Disk size": "16"}
     for label, value in (answers | units).items():
@@ -77,6 +85,7 @@ def test_from_an_uploaded_iso_to_a_clone(cloud, zone, visit, tmp_path):
 
     installer_shows()
     vm = cloud.find("vm", "web")
+    assert cloud.info("vm", vm).findtext("TEMPLATE/CPU_MODEL/MODEL") == model
     tenant.sees(cloud.address(vm))
     tenant.inspect("install-screen")
     assert boots(cloud, vm, tmp_path / "raw") == 0
@@ -125,3 +134,46 @@ def test_from_an_uploaded_iso_to_a_clone(cloud, zone, visit, tmp_path):
     has_booted(clone, 4)
     names = sorted(it.findtext("NAME") for it in cloud.pool("image"))
     assert names == ["installer", f"web-{vm}-disk-0", "web-copy-disk-0"]
+
+
+def domain_of(cloud, vm):
+    """Wait until the VM runs, and return its domain as libvirt shows it."""
+    cloud.wait_for_vm(vm, State.RUNNING)
+    name = cloud.info("vm", vm).findtext("HISTORY_RECORDS/HISTORY[last()]/HOSTNAME")
+    (host,) = (host for host in cloud.lab.hosts if host.address == name)
+    return etree.fromstring(host.virsh("dumpxml", f"one-{vm}"))
+
+
+def test_the_machine_for_windows_starts_without_virtio_drives(cloud, visit):
+    for datastore in (0, cloud.find("datastore", NAME)):  # The disk of 64 GB stays empty.
+        cloud.call("datastore.update", datastore, "DATASTORE_CAPACITY_CHECK = NO", 1)
+    cloud.import_image("setup", guests.installer(), "TYPE = CDROM")
+    admin = visit(cloud.client.endpoint.replace("/RPC2", "/console/"), cloud.client.session)
+    admin.go("vms/new?iso=any", "CPU model")
+    for label, value in {"Name": "desk", "Datastore": NAME, "System": "Windows 11"}.items():
+        admin.answer(label, value)
+    admin.sees("Press a key")
+    expect(admin.page.locator("main")).not_to_contain_text("No host can take")
+    admin.button("Create VM").click()
+    admin.sees("Connected")
+    domain = domain_of(cloud, cloud.find("vm", "desk"))
+    assert domain.xpath("//disk/target/@bus") == ["sata"] * 3
+    path = "//loader/@secure | //clock/@offset | //interface/model/@type | //tpm/@model"
+    assert domain.xpath(path) == ["yes", "localtime", "e1000e", "tpm-crb"]
+
+
+def test_a_vm_that_is_off_gets_a_tpm_and_another_cpu(cloud, visit):
+    vm = cloud.deploy(vm_template(cloud.import_image("tiny", guests.tiny())), cloud.lab.hosts[0])
+    cloud.call("vm.action", "poweroff-hard", vm)
+    cloud.wait_for_vm(vm, State.POWEROFF)
+    cloud.call("vm.updateconf", vm, "OS = [MACHINE = q35]", 1)
+    admin = visit(cloud.client.endpoint.replace("/RPC2", "/console/"), cloud.client.session)
+    admin.go(f"vms/{vm}/hardware", "Boot and screen")
+    admin.inspect("hardware-without-tpm")
+    admin.fill_in("Add TPM")
+    admin.sees("tpm-crb")
+    admin.fill_in("Set CPU model", {"CPU model": "Penryn"})
+    admin.sees("Penryn")
+    admin.button("Start").click()
+    path = "cpu/model/text() | //disk[@device='cdrom']/target/@bus | //tpm/@model"
+    assert domain_of(cloud, vm).xpath(path) == ["Penryn", "scsi", "tpm-crb"]

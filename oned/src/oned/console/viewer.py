@@ -54,6 +54,15 @@ class LoggedOut(Refusal):
         super().__init__(401, "Your login has ended")
 
 
+async def joined(stream: Stream) -> etree._Element:
+    """Return the parsed XML of all parts of a stream. Other calls run between the parts."""
+    parts = []
+    for part in stream.parts():
+        parts.append(part)
+        await pause()
+    return parse(f"<{stream.root}>{''.join(parts)}</{stream.root}>")
+
+
 def parse(text: str) -> etree._Element:
     """Parse XML from the API, allowing huge documents and resolving no entities."""
     return etree.fromstring(text, _PARSER)
@@ -205,12 +214,7 @@ class Viewer:
 
         Other calls run between the parts.
         """
-        stream: Stream = self.read(name, *parameters)
-        parts = []
-        for part in stream.parts():
-            parts.append(part)
-            await pause()
-        return parse(f"<{stream.root}>{''.join(parts)}</{stream.root}>")
+        return await joined(self.read(name, *parameters))
 
     async def write(
         self, name: str, *parameters: str | int | tuple[int, ...], key: str = ""

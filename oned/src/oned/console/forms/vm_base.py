@@ -97,6 +97,13 @@ def exclusions(placement: Json) -> str:
     return " ".join(reasons or [f"{note.rstrip('.')}." for note in placement["notes"]])
 
 
+def waiting_notes(placement: Json) -> list[str]:
+    """Return a note with the reasons if the scheduler's dry run found no host for a new VM."""
+    if placement["best"] is not None:
+        return []
+    return [f"No host can take this VM now, so it would wait. {exclusions(placement)}"]
+
+
 def network_options(viewer: Viewer) -> list[Option]:
     """Return options for the networks that the user may see, with the full ones last."""
 

@@ -22,10 +22,10 @@ from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, declared
 from oned.console.forms.vm_base import (
     SIZES,
-    exclusions,
     image_options,
     network_options,
     size_field,
+    waiting_notes,
 )
 from oned.console.names import Names
 from oned.console.views.vms import placement, user_inputs
@@ -222,8 +222,7 @@ class CreateVm(Form):
         oid, name, _, extra = call.parameters
         with suppress(Failure):  # Only instantiate decides whether it is refused.
             preview = placement(await self.viewer.streamed("one.template.dryrun", oid, name, extra))
-            if preview["best"] is None:
-                return [f"No host can take this VM now, so it would wait. {exclusions(preview)}"]
+            return waiting_notes(preview)
         return []
 
     def call(self) -> ApiCall:

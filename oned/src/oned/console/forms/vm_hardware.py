@@ -79,7 +79,9 @@ class AttachDisk(VmForm):
             kind = declared(attributes.VOLATILE_DISK, "FORMAT")
             yield Field("FORMAT", "Format", kind, "qcow2", is_required=True)
             yield Field("FS", "File system", declared(attributes.VOLATILE_DISK, "FS"))
-        yield _bus("vd" if self._is_new else "", Option("vd", "VirtIO"), Option("sd", "SCSI"))
+        emulated = Option("hd", "Emulated", "Windows needs no drivers")
+        buses = Option("vd", "VirtIO"), Option("sd", "SCSI"), emulated
+        yield _bus("vd" if self._is_new else "", *buses)
 
     def notes(self) -> list[str]:
         """Return notes on the limits of a volatile disk, if an empty disk is chosen."""

@@ -1,22 +1,38 @@
 """The console form that creates a VM without a template, to install a system from an ISO.
 
 A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
+without sending it. A *profile* is the hardware that suits a guest system.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import cached_property
 
-from oned.console.forms import vm_new
+from oned.console.forms import vm_cpus, vm_new
 from oned.console.forms.base import ApiCall, Form
-from oned.console.forms.fields import Field, Option
-from oned.console.forms.vm_base import SIZES, iso_field, network_options, size_field
-from oned.template import Vector, types
+from oned.console.forms.fields import Field, Option, Refused
+from oned.console.forms.vm_base import SIZES, iso_field, network_options, size_field, waiting_notes
+from oned.console.forms.vm_profiles import LINUX, PROFILES, Profile
+from oned.console.viewer import joined
+from oned.console.views.vms import placement
+from oned.errors import ProposalError
+from oned.model.calls import wording
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image
+from oned.resources.networks.model import Network
+from oned.resources.vms.definition import allocation
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import explanation
+from oned.template import Template, Vector, cpu_models, types
+from oned.transactions import slicing
 
-_SIZE = {"VCPU": "2", "CPU": "1", "MEMORY": "2048"}
-_DEVICES = {"virtio": ("vd", "sd", "virtio"), "emulated": ("hd", "hd", "e1000")}
-"""The bus of the disk, that of the ISO, and the NIC's model. Only SCSI ejects while a VM runs."""
+_SYSTEM = types.Choice(*PROFILES)
 
 
 class InstallVm(Form):
@@ -29,34 +45,71 @@ class InstallVm(Form):
     TITLE = "Create VM"
     EDITS = False
 
-    def fields(self) -> Iterator[Field]:
-        """Ask for name, ISO, size, disk, network, security group, firmware and device models."""
-        yield Field("NAME", "Name", is_required=True)
-        yield iso_field(self.viewer, supplies=("DISK[1]",))
-        for name in SIZES:
-            yield size_field(name, _SIZE[name], "Size")
-        yield from vm_new.disk_fields(self.viewer, "DISK[0]", is_required=True)
+    @property
+    def _profile(self) -> Profile:
+        """The profile of the chosen system, or that of Linux without a valid choice."""
+        return PROFILES.get(_SYSTEM.read(self.typed.get("SYSTEM", ""), ""), LINUX)
+
+    async def load(self) -> None:
+        """Read the hosts that the VM could run on, for the choice of CPU models."""
+        self._hosts = await vm_cpus.x86_hosts(self.viewer, self._clusters())
+
+    def _clusters(self) -> set[int] | None:
+        """Return the clusters with the chosen ISO, datastore and network; None if none exists."""
+        call = self.viewer.call()
+        ids = {
+            field.name: types.Integer().read(self.typed.get(field.name, field.preset), -1)
+            for field in self._general_fields
+            if field.name in ("IMAGE_ID", "DATASTORE_ID", "NIC")
+        }
+        iso = call.peek(Image, ids["IMAGE_ID"])
+        resources = (
+            call.peek(Datastore, iso.datastore_id if iso else -1),
+            call.peek(Datastore, ids["DATASTORE_ID"]),
+            call.peek(Network, ids["NIC"]),
+        )
+        cluster_sets = [resource.clusters for resource in resources if resource]
+        return set.intersection(*cluster_sets) if cluster_sets else None
+
+    @cached_property
+    def _general_fields(self) -> list[Field]:
+        """The fields for name, ISO, system, size, disk, network and security group."""
+        systems = [Option(name, profile.label) for name, profile in PROFILES.items()]
+        summary = self._profile.summary
         networks = network_options(self.viewer)
         networks.append(vm_new.NO_NETWORK)
-        yield Field(
-            "NIC",
-            "Network",
-            is_required=True,
-            options=networks,
-            supplies=("NIC",),
-            section="Network",
-        )
-        yield vm_new.group_field(self.viewer, "The network's groups")
-        kind = types.Choice("BIOS", "UEFI")
-        yield Field("FIRMWARE", "Firmware", kind, is_required=True, section="Machine")
-        devices = [
-            Option("virtio", "VirtIO", "Linux, BSD"),
-            Option("emulated", "Emulated", "slower; Windows needs no drivers"),
+        return [
+            Field("NAME", "Name", is_required=True),
+            iso_field(self.viewer, supplies=("DISK[1]",)),
+            Field("SYSTEM", "System", _SYSTEM, hint=summary, is_required=True, options=systems),
+            *(size_field(name, "1", "Size") for name in SIZES),
+            *vm_new.disk_fields(self.viewer, "DISK[0]", is_required=True),
+            Field(
+                "NIC",
+                "Network",
+                is_required=True,
+                options=networks,
+                supplies=("NIC",),
+                section="Network",
+            ),
+            vm_new.group_field(self.viewer, "The network's groups"),
         ]
-        kind = types.Choice(*_DEVICES)
+
+    def fields(self) -> Iterator[Field]:
+        """Yield the general fields with the profile's sizes, then firmware, devices and CPU."""
+        profile = self._profile
+        for field in self._general_fields:
+            yield replace(field, default=str(profile.sizes.get(field.name, field.default)))
+        if len(profile.firmwares) > 1:
+            kind = types.Choice(*profile.firmwares)
+            yield Field("FIRMWARE", "Firmware", kind, is_required=True, section="Machine")
+        options = [Option(name, it.label, it.detail) for name, it in profile.devices.items()]
+        kind = types.Choice(*profile.devices)
         yield Field(
-            "DEVICES", "Devices", kind, is_required=True, options=devices, section="Machine"
+            "DEVICES", "Devices", kind, is_required=True, options=options, section="Machine"
         )
+        model = vm_cpus.proposal(self.viewer.call(), self._hosts)
+        yield vm_cpus.model_field(self._hosts, model, "Machine")
 
     def _nics(self) -> list[dict[str, str]]:
         """Return a list with one NIC in the chosen network, or [] if none was chosen."""
@@ -67,16 +120,57 @@ class InstallVm(Form):
         """Return a warning if the network ignores the chosen security group, and otherwise ""."""
         return vm_new.unfiltered(self, self._nics())
 
+    def notes(self) -> list[str]:
+        """Return the profile's advice for the installation."""
+        return list(self._profile.notes)
+
+    async def forecast(self, call: ApiCall) -> list[str]:
+        """Dry-run the scheduler, and return a note with the reasons if no host can take the VM.
+
+        There is no note if the dry run itself fails.
+        """
+        viewer = self.viewer
+
+        async def allocate(trial: Call) -> Vm:
+            """Return the VM that the submit would create, without storing it."""
+            return allocation.allocate(Draft(trial), self._vm_template(), hold=False)
+
+        with suppress(Failure, ProposalError):
+            vm = await slicing.read(viewer.services, call.method, viewer.caller, allocate)
+            return waiting_notes(placement(await joined(explanation.explain(viewer.call(), vm))))
+        return []
+
     def call(self) -> ApiCall:
-        """Build the ``one.vm.allocate`` call for a VM with the new disk, the ISO and a screen."""
-        disk_bus, iso_bus, model = _DEVICES.get(self.values["DEVICES"], _DEVICES["virtio"])
+        """Build the ``one.vm.allocate`` call. Raise ``Refused`` if the system needs a larger VM."""
+        profile = self._profile
+        for name, least in profile.sizes.items():
+            if profile.requires_sizes and self.number(name) < least:
+                is_size = isinstance(self.asked[name].kind, types.Size)
+                amount = wording.size(least) if is_size else least
+                raise Refused(name, f"{profile.label} needs at least {amount}")
+        return ApiCall("one.vm.allocate", self._vm_template().to_text())
+
+    def _vm_template(self) -> Template:
+        """Build the template of a VM with the profile's hardware, the new disk and the ISO."""
+        profile = self._profile
+        devices = profile.devices[self.values["DEVICES"] or self.asked["DEVICES"].preset]
         vm = self.template("NAME", *SIZES)
-        vm.add("DISK", Vector({**vm_new.new_disk(self), "DEV_PREFIX": disk_bus}))
-        vm.add("DISK", Vector({"IMAGE_ID": str(self.number("IMAGE_ID")), "DEV_PREFIX": iso_bus}))
+        vm.add("DISK", Vector({**vm_new.new_disk(self), "DEV_PREFIX": devices.disk}))
+        iso = {"IMAGE_ID": str(self.number("IMAGE_ID")), "DEV_PREFIX": devices.iso}
+        vm.add("DISK", Vector(iso))
         for nic in self._nics():
-            vm.add("NIC", vm_new.with_group(self, nic | {"MODEL": model}))
-        vm.add("OS", Vector(self.given("FIRMWARE")))
+            vm.add("NIC", vm_new.with_group(self, nic | {"MODEL": devices.nic}))
+        system = {"FIRMWARE": self.values.get("FIRMWARE", profile.firmwares[0])}
+        system |= profile.vectors.get("OS", {})
+        if model := self.values["CPU_MODEL"]:
+            vm.add("CPU_MODEL", Vector({"MODEL": model}))
+            if cpu_models.instruction_sets(model):  # An ARM host must not take the VM.
+                system["ARCH"] = "x86_64"
+        for name, items in {**profile.vectors, "OS": system}.items():
+            vm.add(name, Vector(items))
+        if profile.has_one_socket:
+            vm.add("TOPOLOGY", Vector({"SOCKETS": "1", "CORES": self.values["VCPU"]}))
         vm.add("GRAPHICS", vm_new.SCREEN)
         vm.add("INPUT", vm_new.TABLET)
         vm.add("CONTEXT", Vector({"NETWORK": "YES"}))  # A VM cannot get a context later.
-        return ApiCall("one.vm.allocate", vm.to_text())
+        return vm

@@ -1,4 +1,4 @@
-"""Console forms for a VM's boot order and screen. Changes apply when the VM is next started.
+"""Console forms for a VM's boot order, screen, TPM and CPU model, which apply at its next start.
 
 A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
 without sending it.
@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 
+from oned.console.forms import vm_cpus
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused
 from oned.console.forms.vm_base import VmForm, as_vector
@@ -16,7 +17,12 @@ from oned.console.forms.vm_new import SCREEN
 from oned.console.views import vm_parts
 from oned.model.common import verbs
 from oned.model.vm_states import State
-from oned.resources.vms.machine import hardware
+from oned.resources.clusters import Cluster
+from oned.resources.hosts import Host
+from oned.resources.settings.vm_settings.fields import CPU_MODES
+from oned.resources.vms.definition import spec
+from oned.resources.vms.domain import cpu
+from oned.resources.vms.machine import firmware, hardware
 
 _USUAL = "usual"
 
@@ -84,3 +90,63 @@ class AddScreen(_Change):
     def call(self) -> ApiCall:
         """Build the call that sets the VM's graphics type to VNC."""
         return ApiCall("one.vm.updateconf", self.id, as_vector("GRAPHICS", SCREEN), verbs.APPEND)
+
+
+class AddTpm(VmForm):
+    NAME = "vm-tpm"
+    TITLE = "Add TPM"
+
+    def notes(self) -> list[str]:
+        """Return a note on what a TPM rules out."""
+        return [
+            (
+                "A VM with a TPM has no system snapshots. After a host failure, it restarts only if"
+                " its system datastore is a shared file system."
+            )
+        ]
+
+    def call(self) -> ApiCall:
+        """Build the call that gives the VM a TPM 2.0. One that it has already stays as it is."""
+        usual = "tpm-tis" if hardware.is_arm(self.vm) else "tpm-crb"
+        tpm = as_vector("TPM", {"MODEL": firmware.tpm_model(self.vm) or usual})
+        return ApiCall("one.vm.updateconf", self.id, tpm, verbs.APPEND)
+
+
+class CpuModel(_Change):
+    NAME = "vm-cpu-model"
+    TITLE = "Set CPU model"
+
+    @cached_property
+    def _host(self) -> Host | None:
+        """The host that the VM is on, or None."""
+        is_on_host = self.vm.lifecycle_state.is_on_host
+        return self.viewer.call().peek(Host, self.vm.current_history.hid) if is_on_host else None
+
+    async def load(self) -> None:
+        """Read the hosts of the VM's cluster, or of all clusters that it could be deployed to."""
+        host = self._host
+        clusters = {host.cluster_id} if host else spec.clusters(self.viewer.call(), self.vm)
+        is_arm = hardware.is_arm(self.vm)
+        self._hosts = [] if is_arm else await vm_cpus.x86_hosts(self.viewer, clusters)
+
+    def fields(self) -> Iterator[Field]:
+        """Ask for the CPU model."""
+        present = hardware.section(self.vm, "CPU_MODEL").get("MODEL", "")
+        yield vm_cpus.model_field(self._hosts, present)
+
+    def warning(self) -> str:
+        """Return a warning if the VM's cluster overrides the model or its host lacks it, or ""."""
+        if (host := self._host) is None:
+            return ""
+        if forced := cpu.cluster_model(self.viewer.call().view(Cluster, host.cluster_id), self.vm):
+            return f"This has no effect while the cluster gives every VM the model {forced}."
+        model = self.values["CPU_MODEL"]
+        offered = host.template.get("KVM_CPU_MODELS").split()
+        if offered and model not in ("", *CPU_MODES.words, *offered):
+            return f"The VM's host lacks {model}, so the VM cannot start there."
+        return ""
+
+    def call(self) -> ApiCall:
+        """Build the call that sets or clears the model, and keeps the VM's CPU features."""
+        model = as_vector("CPU_MODEL", {"MODEL": self.values["CPU_MODEL"]})
+        return ApiCall("one.vm.updateconf", self.id, model, verbs.APPEND)

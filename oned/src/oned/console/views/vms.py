@@ -23,7 +23,7 @@ from oned.resources.vms import lifecycle
 from oned.resources.vms.guest import tunnels
 from oned.resources.vms.lifecycle import store
 from oned.resources.vms.lifecycle.rights import rights
-from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.template import warnings
@@ -97,6 +97,9 @@ class VmView(_OfVm):
             "vcpus": hardware.vcpus(vm),
             "boot_order": [bootable[device] for device in vm_parts.boot_order(viewer, vm)],
             "firmware": "BIOS" if hardware.firmware(vm) == "BIOS" else "UEFI",
+            "has_secure_boot": hardware.has_secure_boot(vm),
+            "tpm": firmware.tpm_model(vm),
+            "cpu_model": hardware.section(vm, "CPU_MODEL").get("MODEL", ""),
             "screen": hardware.section(vm, "GRAPHICS").get("TYPE", "").upper(),
             "guest_settings": vm_parts.guest_settings(vm),
             "disks": list(vm_parts.disks(vm)),

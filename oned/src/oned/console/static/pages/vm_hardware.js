@@ -12,12 +12,14 @@ export const vmHardware = {
 
   render: (page, { main, open, firewall }) => main && [
     vmHeading(page, main, open),
-    panel("Size", vmButton(main, "Resize", "resize", small), facts({ vCPUs: main.vcpus, "CPU share": plural(main.cpu, "core"), Memory: bytes(main.memory_mb * MB) })),
+    panel("Size", [vmButton(main, "Resize", "resize", small), "cpu_model" in main && vmButton(main, "Set CPU model", "cpu-model", small)],
+      facts({ vCPUs: main.vcpus, "CPU model": main.cpu_model === "" ? "Default" : main.cpu_model, "CPU share": plural(main.cpu, "core"), Memory: bytes(main.memory_mb * MB) })),
     panel("Disks", [vmButton(main, "Attach disk", "disk-attach", small), vmButton(main, "Attach ISO", "iso-attach", small)], disks(page, main),
       main.context && h("p.muted", "The CD-ROM ", mono(main.context), " gives the guest its network settings and keys.")),
     panel("Network", vmButton(main, "Attach NIC", "nic-attach", small), nics(page, main, firewall ?? {})),
-    panel("Boot and screen", [vmButton(main, "Set boot order", "boot-order", small), lacksScreen(main) && vmButton(main, "Add screen", "screen", small)],
-      facts({ "Boot order": main.boot_order?.map((name, index) => h("div", `${index + 1}. ${name}`)), Firmware: main.firmware, Screen: main.screen === "" ? "None" : main.screen })),
+    panel("Boot and screen", [vmButton(main, "Set boot order", "boot-order", small), lacksScreen(main) && vmButton(main, "Add screen", "screen", small), main.tpm === "" && vmButton(main, "Add TPM", "tpm", small)],
+      facts({ "Boot order": main.boot_order?.map((name, index) => h("div", `${index + 1}. ${name}`)),
+        Firmware: main.has_secure_boot ? "UEFI with Secure Boot" : main.firmware, TPM: main.tpm === "" ? "None" : main.tpm, Screen: main.screen === "" ? "None" : main.screen })),
     main.pci.length > 0 && card("PCI devices", wholeTable(page, "pci", {
       Device: by("vendor", (it) => [it.vendor, it.device, it.kind].filter(Boolean).join(" · ") || "Any"), "On the host": by("address", (it) => mono(it.address)),
     }, main.pci)),

@@ -69,7 +69,7 @@ def register(registry: Registry) -> None:
             *(integer("id"), template("template", secret=True, most=2 * SIZE_MAX)),
             Parameter("append", Type.INT, default=verbs.REPLACE),
             rights=verbs.needed(Right.MANAGE, Vm.KIND),
-            summary=f"Change {', '.join(configuration.NAMES)} of a virtual machine",
+            summary=f"Change {', '.join(configuration.NAMES)}, TPM of a virtual machine",
         )
 
 

@@ -1,0 +1,90 @@
+"""The form field that chooses a VM's CPU model from those that its possible hosts have.
+
+The hosts are read even if the user may only deploy to them. Only the names of models are shown.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+
+from oned.console.forms.fields import Field, Option
+from oned.console.viewer import Viewer
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.common import verbs
+from oned.model.zones import Zone
+from oned.resources.clusters import Cluster
+from oned.resources.hosts import Host
+from oned.resources.settings.vm_settings import fields
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import owners
+from oned.resources.vms.scheduler.offers import stored_ids
+from oned.template import cpu_models
+from oned.transactions.fair_scheduling import pause
+
+_HOSTS_A_SLICE = 16
+_PATHS = ("CPU_MODEL", "CPU_MODEL/*", "CPU_MODEL/MODEL")
+
+
+async def x86_hosts(viewer: Viewer, clusters: Collection[int] | None) -> list[Host]:
+    """Return the x86 hosts of those ``clusters`` in which the user may deploy to some host.
+
+    None stands for all clusters.
+    """
+    call = viewer.call()
+    may = owners.rights(call, call.caller)
+    ids = stored_ids(call, Host.KIND)
+    hosts = []
+    usable = set()
+    for start in range(0, len(ids), _HOSTS_A_SLICE):
+        for host in Host.load_all(call.reader, ids[start : start + _HOSTS_A_SLICE]):
+            if host.template.get("ARCH") != fields.ARM:
+                hosts.append(host)
+            if (clusters is None or host.cluster_id in clusters) and may(Right.MANAGE, host):
+                usable.add(host.cluster_id)
+        await pause()
+    return [host for host in hosts if host.cluster_id in usable]
+
+
+def proposal(call: Call, hosts: list[Host]) -> str:
+    """Return the best model that all ``hosts`` have, for a new VM.
+
+    Returns "" if none is known, or an administrator has chosen or restricted the model.
+    """
+    is_restricted = not set(_PATHS).isdisjoint(verbs.restricted(call, Vm.KIND))
+    if is_restricted or all(_has_default(call, host) for host in hosts):
+        return ""
+    return cpu_models.best_common(host.template.get for host in hosts)
+
+
+def _has_default(call: Call, host: Host) -> bool:
+    """Return True if the template of the host, its cluster or the zone sets its guests' model."""
+    cluster = call.view(Cluster, host.cluster_id)
+    holders = (host, cluster, call.view(Zone, call.zone_id))
+    return bool(cluster.template.get("EVC_MODE")) or any(
+        "MODEL" in (holder.template.vector("CPU_MODEL") or ()) for holder in holders
+    )
+
+
+def model_field(hosts: list[Host], default: str, section: str = "") -> Field:
+    """Build the field CPU_MODEL, with the models of ``hosts`` and with ``default`` selected."""
+    offers = [models.split() for host in hosts if (models := host.template.get("KVM_CPU_MODELS"))]
+    counts = Counter(model for models in offers for model in models)
+    details = {"": "set by an administrator"}
+    if best := cpu_models.best_common(host.template.get for host in hosts):
+        details[best] = "best on all hosts"
+    for model in sorted(filter(cpu_models.instruction_sets, counts)):
+        details.setdefault(model, "only some hosts" if counts[model] < len(offers) else "")
+    details["host-passthrough"] = "migrates only to equal CPUs"
+    details.setdefault(default, "")
+    return Field(
+        "CPU_MODEL",
+        "CPU model",
+        fields.CPU_MODEL,
+        default,
+        "Red Hat Enterprise Linux 10 needs Haswell or later.",
+        options=[Option(model, model or "Default", detail) for model, detail in details.items()],
+        supplies=("CPU_MODEL",),
+        section=section,
+    )
