@@ -135,7 +135,7 @@ SYSTEM = (
     Part(
         "long-unit",
         (
-            "tests/oned/agent/test_lvm_volumes.py",
+            *_files("tests/oned/agent", "lvm_volumes captures"),
             *_files("tests/oned/api", "simple_http activation backup_over_http api_limits"),
             "tests/oned/api/test_rights_do_not_grow.py",
             *_files("tests/oned/api", "audit_changes audit_replay"),
@@ -344,6 +344,7 @@ SLOW = (
         "migration",
         (
             *_files("tests/cloud", "days_work lost_hosts migration migration_orders plans uefi"),
+            "tests/cloud/test_clones.py",
             "tests/cloud/test_host_upgrade.py",
         ),
         needs=("host lab", "Debian 13 hosts", "UEFI guest"),
@@ -367,7 +368,7 @@ SLOW = (
             *_files("tests/cloud", "ceph ceph_backups ceph_fencing"),
             "tests/cloud/test_storage_contract.py::*[real-ceph",
         ),
-        needs=("host lab", "Ceph"),
+        needs=("host lab", "Ceph", "UEFI guest"),
         workers_per_cpu=1,
     ),
     _on_full_hosts("nfs", _files("tests/cloud", "nfs"), "NFS"),

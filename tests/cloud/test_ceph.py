@@ -14,7 +14,7 @@ from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from lab.hostlab.ceph import CAPABILITIES, USER, Ceph
 from oned.model.vm_states import State
-from tests.cloud import markets
+from tests.cloud import installed_guests, markets
 from tests.cloud.ceph_cloud import Pool
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
@@ -51,6 +51,22 @@ def test_a_guest_with_ceph_and_file_disks(
     guest.act("terminate-hard", State.DONE)
     assert ceph.images() == [f"one-{base}", f"one-{data}"]
     pool.delete(base, data)
+
+
+def test_the_clone_of_a_running_guest_has_disks_of_one_instant(
+    cloud: Cloud, zone: Servers, ceph: Ceph
+) -> None:
+    pool = Pool(cloud, ceph)
+    system = pool.image("uefi", f"PATH={cloud.lab.share(guests.uefi())}")
+    data = cloud.create_image("file", "TYPE=DATABLOCK SIZE=8")
+    guest = installed_guests.boot(cloud, zone, system, data, pool.system)
+    clone = Guest(cloud, zone, guest.change("clone", "copy", False))
+    assert guest.page()["at_boot"] == [0, 0]
+    assert not ceph.run("rbd", "snap", "ls", f"one/one-{system}-{guest.vm}-0").strip()
+    guest.act("terminate-hard", State.DONE)
+    installed_guests.check_copy(cloud, clone.vm)
+    clone.act("terminate-hard", State.DONE)
+    pool.delete(system, cloud.find("image", "copy-disk-0"))
 
 
 def test_a_disk_outlasts_its_placements(

@@ -22,8 +22,8 @@ MUTANTS = (
         "An increment has the changes since its parent, and no others.",
         (
             Edit(
-                "oned.agent.backups.capture",
-                "start_job(open_files, self._since, name,",
+                "oned.agent.backups.instant",
+                "start_job(open_files, since, name,",
                 'start_job(open_files, "", name,',
             ),
         ),

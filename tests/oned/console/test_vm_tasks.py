@@ -136,11 +136,14 @@ async def test_only_an_iso_is_ejected(alice, one):
 
 
 async def test_a_copy_says_what_it_lacks(alice, one):
-    oid = await template(one, "DISK=[TYPE=fs, SIZE=9] DISK=[TYPE=swap, SIZE=9] OS=[FIRMWARE=UEFI]")
+    oid = await template(one, "DISK=[TYPE=fs, SIZE=9] DISK=[TYPE=swap, SIZE=9] TPM=[MODEL=tpm-tis]")
     vm = (await created(alice, one, "vm-create", oid)).ID
     assert (await describe(alice, "vm-clone", vm))["notes"] == [
-        "The disk sdb (volatile) is empty in the copy.",
-        "UEFI variables and the TPM are not copied.",
+        "The disk sda (volatile) is empty in the copy.",
+        (
+            "The copy gets a new TPM. Disks that are sealed to the old one, as with BitLocker,"
+            " need their recovery key."
+        ),
     ]
 
 

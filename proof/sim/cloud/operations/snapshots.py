@@ -98,6 +98,9 @@ CASES = {
     "disk-resize-interrupted": _local("create", "disk-resize @grow 0.1s recover-failure @settle"),
     "disk-saveas": Case("create", "disk-saveas", _GUEST),
     "save-template": Case("create disk-attach", "save-template", _GUEST),
+    "save-template-interrupted": _local(
+        "create disk-attach", "save-template @capture 0.5s recover-failure @discard"
+    ),
     "disk-saveas-snapshot": Case(f"{_TAKEN} stop", "disk-saveas"),
     "disk-saveas-interrupted": _local("create", "disk-saveas @export 0.5s recover-failure @settle"),
     "disk-snapshot-create": Case("create", "disk-snapshot-create", _GUEST),

@@ -102,10 +102,10 @@ def test_a_clone_starts_when_all_its_disks_are_copied(zone):
         ),
     ]
     assert clone.spec.vector("NIC")["IP"] != zone.shown("TEMPLATE/NIC/IP")[0]
-    for _ in range(2):
+    for action in ("capture-disks", "export-disks"):
         assert state_after_scheduling(zone, clone.oid) is State.CLONING
-        assert zone.answer() == "export-disk"
-    copied = [(it["disk"]["name"], it["image"]["path"]) for it in zone.works[-2:]]
+        assert zone.answer() == action
+    copied = [(it["disk"]["name"], it["image"]["path"]) for it in zone.works[-1]["copies"]]
     sources = [it.source for it in images_of(zone, clone.spec)]
     assert copied == list(zip(("disk.0", "disk.2"), sources, strict=True))
     assert (zone.state(), state_after_scheduling(zone, clone.oid)) == (State.RUNNING, State.PENDING)
@@ -130,7 +130,7 @@ def test_clones_may_share_a_name_and_expand_their_own_variables(zone):
 def test_a_saved_template_has_images_that_many_vms_can_use(zone):
     zone.boot(NIC, DISKS)
     template = VmTemplate.load(zone, zone(ALICE, "one.vm.savetemplate", 0, "gold"))
-    assert zone.finish() == ["export-disk"] * 2
+    assert zone.finish() == ["capture-disks", "export-disks"]
     saved = images_of(zone, template.template)
     assert [(it.state, it.persistent) for it in saved] == [(images.State.READY, False)] * 2
     for _ in range(2):

@@ -1,15 +1,16 @@
 """Captures the disks and firmware state of a VM at one instant, for a backup or a copy of the VM.
 
-One backup job of libvirt captures all files and logical volumes of a running guest atomically. Each
-Ceph disk needs its own snapshot, its *checkpoint*. If that makes more than one command, the guest
-is paused during them. *State files* hold the UEFI variables and the TPM's state.
+One backup job of libvirt captures several disks of a running guest atomically. Others, as on Ceph,
+each need a snapshot, their *checkpoint*. If that makes more than one command, the guest is paused
+during them. *State files* hold the UEFI variables and the TPM's state.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Collection, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import asynccontextmanager, suppress
+from typing import TypeVar
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution import progress
@@ -17,9 +18,10 @@ from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.backups import BACKUPS
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.protocol import Machine
-from oned.agent.storage.interface import Tracked
+from oned.agent.storage.content import Capturable
 
 _PAUSED = "paused (user)"
+_Disk = TypeVar("_Disk", bound=Capturable)
 
 
 class Instant:
@@ -57,7 +59,7 @@ class Instant:
 
     async def capture(
         self,
-        copies: Mapping[Tracked, str],
+        copies: Mapping[_Disk, str],
         state_files: Collection[str],
         checkpoint: str,
         *,
@@ -97,10 +99,15 @@ class Instant:
                 await disk.remove(checkpoint)
         return await run_commands(pauses=True)
 
-    async def await_job(self) -> None:
-        """Report progress until libvirt's backup job ends. Raise ``Failed`` if it fails."""
+    async def await_job(self, advanced: Callable[[], None] = lambda: None) -> None:
+        """Report progress until libvirt's backup job ends. Raise ``Failed`` if it fails.
+
+        ``advanced`` is called whenever the job has come closer to its end.
+        """
         began = clock()
+        meter = progress.Meter(advanced)
         while job := await self._qemu.job(self._uuid):
+            job = meter.update(job)
             await self._attempt.say(progress.line("Copying", job.sent, job.total))
             await asyncio.sleep(min(max(clock() - began, POLL_SECONDS), progress.SECONDS))
 

@@ -44,6 +44,7 @@ class Attempt:
     An action is interrupted only in ``check``, ``pause`` and ``interruptible``.
 
     Attributes:
+        group_locks: the locks that ``group_locks.keep`` holds, by volume group.
         guards: further checks that ``check`` runs, by the directory that each protects.
     """
 
@@ -57,6 +58,7 @@ class Attempt:
     progress: Callable[[str], None]
     began: float = field(default_factory=clock)
     guards: dict[str, Callable[[], Awaitable[None]]] = field(default_factory=dict)
+    group_locks: dict[str, Lock] = field(default_factory=dict)
     _names: Iterator[int] = field(default_factory=count)
     _restart: _Restart = field(default_factory=_Restart, init=False)
 

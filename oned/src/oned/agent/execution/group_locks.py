@@ -31,12 +31,15 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
     """Wait for a volume group's local lock and the leader's grant, and yield the lock.
 
     Every program that changes the group must inherit it. All other hosts wait meanwhile, so copy no
-    data in the block. It is not reentrant. The request reaches the leader as a line of progress, so
-    nothing else may call ``attempt.say`` during the wait.
+    data in the block. It is reentrant only inside ``keep``. The request reaches the leader as a
+    line of progress, so nothing else may call ``attempt.say`` during the wait.
 
     Raises:
         Unavailable: the order has timed out.
     """
+    if group in attempt.group_locks:
+        yield attempt.group_locks[group]
+        return
     system = attempt.system
     began = clock()
     path = _path(system, group)
@@ -71,6 +74,19 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
     finally:
         lock.release()
     await attempt.say("")
+
+
+@asynccontextmanager
+async def keep(attempt: Attempt, group: str) -> AsyncIterator[None]:
+    """Hold a volume group's lock, so that ``hold`` and ``keep`` do not wait inside the block."""
+    is_nested = group in attempt.group_locks
+    async with hold(attempt, group) as lock:
+        attempt.group_locks[group] = lock
+        try:
+            yield
+        finally:
+            if not is_nested:
+                del attempt.group_locks[group]
 
 
 async def answer(system: System, history: str, inquiry: Inquiry) -> Result:

@@ -1,4 +1,4 @@
-"""The orders that change one disk or image, and the unit of their sizes."""
+"""The orders that change or copy disks and images, and the unit of their sizes."""
 
 from __future__ import annotations
 
@@ -49,6 +49,39 @@ class ChangeDisk(_ChangeOptions):
     machine: Machine
     disk: Disk
     device: str
+
+
+class _CopyOptions(TypedDict, total=False):
+    snapshot: int
+
+
+class DiskCopy(_CopyOptions):
+    """A disk or its ``snapshot``, and the new image for it.
+
+    ``device`` is its name in the domain if a guest may be writing to it, and otherwise empty.
+    """
+
+    disk: Disk
+    device: str
+    image: Location
+
+
+CopyVerb = Literal["capture-disks", "export-disks", "discard-exports"]
+
+
+class CopyDisks(TypedDict):
+    """Copy disks, as they are at one instant, to new images.
+
+    capture-disks    capture those with a ``device``; the details have the packed ``variables`` of
+                     ``variables_file``, or [] if that is unnamed or not in the VM's directory
+    export-disks     create the images, and delete the captures
+    discard-exports  clean up after either was interrupted
+    """
+
+    action: CopyVerb
+    machine: Machine
+    copies: list[DiskCopy]
+    variables_file: str
 
 
 class ChangeImage(TypedDict):

@@ -2,9 +2,35 @@
 
 from __future__ import annotations
 
+from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
+from oned.agent.facets.backups import DiskFile
 from oned.agent.protocol import Location
+from oned.agent.storage.guest import Guest
+
+EXPORT_SNAPSHOT = "export"
+"""The name of the temporary snapshot from which a running guest's disk is copied to an image."""
+
+
+class Capturable(Protocol):
+    """A disk that is captured with others. A *checkpoint* is a snapshot or dirty bitmap of it."""
+
+    @property
+    def open_file(self) -> DiskFile | None:
+        """The disk's file if a running guest has it open, so that libvirt's backup job must copy
+        it; otherwise None.
+        """
+
+    @property
+    def exports_checkpoint(self) -> bool:
+        """Whether the disk is read through a checkpoint, so that even a full copy needs one."""
+
+    async def add(self, name: str) -> None:
+        """Create a checkpoint with this name."""
+
+    async def remove(self, name: str) -> None:
+        """Delete the checkpoint with this name."""
 
 
 class Content(Protocol):
@@ -39,6 +65,18 @@ class Content(Protocol):
         """Copy a snapshot, or for None the present content, to the new standalone ``image``.
 
         A running guest may be writing to the disk.
+        """
+
+    def capturing(self, guest: Guest) -> AbstractAsyncContextManager[tuple[Capturable, str]]:
+        """Hold any lock that capturing a running guest's disk needs, so that no pause waits for it.
+
+        Yield the disk, and the path for QEMU's copy of it, or "" if it takes ``EXPORT_SNAPSHOT``.
+        """
+
+    async def export_captured(self, image: Location) -> None:
+        """Copy the capture to the new standalone ``image``, unless that exists, and delete it.
+
+        Raises ``Failed`` if both are missing.
         """
 
     async def settle(self) -> None:

@@ -18,10 +18,9 @@ from typing import ClassVar, NamedTuple, Protocol
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import Mounts
-from oned.agent.facets.backups import DiskFile
 from oned.agent.protocol import Disk, Location, Machine, Measure, Result, Work
 from oned.agent.protocol.checks import Stamp
-from oned.agent.storage.content import Content
+from oned.agent.storage.content import Capturable, Content
 from oned.agent.storage.guest import Guest
 
 ORPHANS_MAX = 100
@@ -78,29 +77,13 @@ class Store(Protocol):
         """
 
 
-class Tracked(Protocol):
+class Tracked(Capturable, Protocol):
     """One disk of a backup, with the checkpoints from which its changes are known."""
-
-    @property
-    def open_file(self) -> DiskFile | None:
-        """The disk's file if a running guest has it open, so that libvirt's backup job must copy
-        it; otherwise None.
-        """
-
-    @property
-    def exports_checkpoint(self) -> bool:
-        """Whether ``export`` reads the checkpoint, so that even a full backup needs one."""
 
     async def checkpoints(self) -> dict[str, bool] | None:
         """Return a map from the name of each checkpoint to whether it is valid, or None if the
         disk supports none.
         """
-
-    async def add(self, name: str) -> None:
-        """Create a checkpoint with this name."""
-
-    async def remove(self, name: str) -> None:
-        """Delete the checkpoint with this name."""
 
     async def export(self, name: str, since: str, path: str) -> None:
         """Copy the disk, as of the new checkpoint ``name``, to a qcow2 file at ``path``.

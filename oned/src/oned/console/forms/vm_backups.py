@@ -19,7 +19,7 @@ from oned.model.common import verbs
 from oned.resources.images import Image
 from oned.resources.vms.attributes import schedules
 from oned.resources.vms.attributes.backups import SCHEMA
-from oned.resources.vms.backups import settings
+from oned.resources.vms.backups import pauses, settings
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.operations import backup
 from oned.template import types
@@ -48,6 +48,7 @@ class BackUp(VmForm):
             notes[0] += f" The backup settings leave out {', '.join(map(disk_name, left))}."
         if not self.may("backup"):
             notes.append("It runs as a scheduled action, as soon as the zone has room for it.")
+            notes += pauses.notes(self.viewer.call(), self.vm, saved)  # as one.vm.backup warns
         return notes
 
     def call(self) -> ApiCall:

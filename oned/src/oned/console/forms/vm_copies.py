@@ -15,7 +15,6 @@ from oned.console.forms.vm_base import VmForm, disk_name
 from oned.model.vm_states import State
 from oned.resources.images.model import Image
 from oned.resources.templates.vm_templates import VmTemplate
-from oned.resources.vms.machine import firmware
 from oned.resources.vms.operations.disk_saveas import copied_disks
 from oned.resources.vms.storage import disks
 from oned.template import types
@@ -35,15 +34,13 @@ class _Copy(VmForm):
 
 class _CopyOfVm(_Copy):
     def notes(self) -> list[str]:
-        """Return notes on unsaved writes, ISOs, volatile disks and firmware state in the copy."""
+        """Return notes on unsaved writes, ISOs and volatile disks in the copy."""
         notes = super().notes()
         for disk in self.vm.spec.vectors("DISK"):
             if disks.is_cdrom(disk):
                 notes.append(f"The copy also has the ISO {disk['IMAGE']}, unless you eject it.")
             elif "IMAGE_ID" not in disk and disk["TYPE"].lower() != "swap":
                 notes.append(f"The disk {disk_name(disk)} is empty in the copy.")
-        if firmware.state_files(self.vm):
-            notes.append("UEFI variables and the TPM are not copied.")
         return notes
 
 

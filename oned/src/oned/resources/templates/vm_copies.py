@@ -96,10 +96,11 @@ def _is_trusted(vm: Vm, template: Template) -> bool:
 def _load(call: Call, oid: int, created: Kind) -> Vm:
     """Return VM ``oid``, if the caller may save its disks and create objects of kind ``created``.
 
-    Otherwise refuse.
+    Otherwise refuse. The caveats of copying the VM are added to the call's warnings.
     """
     vm = call.load(Vm, oid)
     call.authorize(needs(lifecycle.right(call, "disk-saveas"), vm, Vm.KIND), create(created))
+    call.warn(*disk_saveas.caveats(call, vm))
     return vm
 
 

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from functools import partial
 
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Location
 from oned.agent.storage import unexpected
+from oned.agent.storage.ceph.backups import TrackedRbd
 from oned.agent.storage.ceph.rbd import EXPORT, RbdImage
+from oned.agent.storage.content import Capturable
 from oned.agent.storage.guest import Guest
 
 
@@ -16,6 +20,7 @@ class RbdContent:
     def __init__(self, attempt: Attempt, location: Location, guest: Guest | None) -> None:
         self._attempt = attempt
         self._guest = guest
+        self._location = location
         self._image = RbdImage(attempt, location)
         self._name = self._image.name
         self._cluster = self._image.cluster
@@ -71,6 +76,18 @@ class RbdContent:
         """
         await self.settle()
         await RbdImage(self._attempt, image).publish(partial(self._copy, snapshot))
+        await self._image.remove_snapshots(EXPORT)
+
+    @asynccontextmanager
+    async def capturing(self, guest: Guest) -> AsyncIterator[tuple[Capturable, str]]:  # noqa: ARG002
+        """Yield the disk, and no path, since a snapshot captures it."""
+        yield TrackedRbd(self._attempt, self._location), ""
+
+    async def export_captured(self, image: Location) -> None:
+        """Copy the capture's snapshot to a new image, unless that exists, and delete the former."""
+        source = f"{self._name}@{EXPORT}"
+        await self._attempt.say(f"Copying {source}")
+        await RbdImage(self._attempt, image).publish(partial(self._cluster.copy, source))
         await self._image.remove_snapshots(EXPORT)
 
     async def settle(self) -> None:

@@ -19,12 +19,13 @@ from oned.agent.protocol.disk_types.ceph import cluster_of
 from oned.agent.protocol.expectations import IMAGE
 from oned.agent.storage import disks, unexpected
 from oned.agent.storage.ceph.facet import CEPH
+from oned.agent.storage.content import EXPORT_SNAPSHOT
 from oned.agent.storage.interface import CHECKPOINT_NAME
 
 OWNER = "onezone.owner"
 BASE = "snap"
 """The snapshot of an image from which the disks of VMs are cloned, as in OpenNebula."""
-EXPORT = "export"
+EXPORT = EXPORT_SNAPSHOT
 """The temporary snapshot from which the present content is copied."""
 
 _REVERTING = "onezone.reverting."

@@ -9,18 +9,23 @@ itself: see ``protocol.layer_names``.
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from functools import partial
 from posixpath import dirname
 
 from oned.agent import files
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.backups import DiskFile
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.trees import TREES
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Location
-from oned.agent.storage import disks, unexpected
+from oned.agent.storage import captured, disks, unexpected
+from oned.agent.storage.content import Capturable
 from oned.agent.storage.files import inspection, snapshot_files
+from oned.agent.storage.files.backups import TrackedFile
 from oned.agent.storage.guest import Guest
 
 
@@ -97,6 +102,17 @@ class FileContent:
             await self._system.facet(TREES).make_directory(dirname(image["path"]), image["host"])
             write = partial(self._export, snapshot, image["host"])
             await disks.publish(self._attempt, image, write)
+        await self._remove_scratch()
+
+    @asynccontextmanager
+    async def capturing(self, guest: Guest) -> AsyncIterator[tuple[Capturable, str]]:
+        """Yield the disk that ``guest`` has open, and the path beside it for QEMU's copy."""
+        file = DiskFile(await self._current(), self._format, guest.uuid, guest.device)
+        yield TrackedFile(self._attempt, file), self._path + captured.SUFFIX
+
+    async def export_captured(self, image: Location) -> None:
+        """Copy the captured file to a new image, unless that exists, and delete the capture."""
+        await captured.to_file(self._attempt, self._path + captured.SUFFIX, image, self._format)
         await self._remove_scratch()
 
     async def settle(self) -> None:

@@ -2,18 +2,40 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass
+from functools import partial
 from posixpath import dirname
 
 from oned.agent.errors import Failed
+from oned.agent.execution import group_locks
 from oned.agent.facets.trees import TREES
 from oned.agent.protocol import Location, disk_types
-from oned.agent.storage import disks
+from oned.agent.storage import captured, disks
+from oned.agent.storage.content import Capturable
 from oned.agent.storage.guest import Guest
-from oned.agent.storage.lvm import activation, allocation, holding, images, sources
+from oned.agent.storage.lvm import activation, allocation, backups, holding, images, sources
 from oned.agent.storage.lvm.facet import Lv
 from oned.agent.storage.lvm.handle import ASIDE, EXPORT, VolumeHandle
+
+
+@dataclass(frozen=True)
+class _ThinCapture:
+    """Captures a thin volume with its one temporary snapshot, whatever the checkpoint's name."""
+
+    create_snapshot: Callable[[], Awaitable[None]]
+    delete_snapshot: Callable[[], Awaitable[None]]
+    open_file = None
+    exports_checkpoint = True
+
+    async def add(self, name: str) -> None:  # noqa: ARG002
+        """Create the snapshot."""
+        await self.create_snapshot()
+
+    async def remove(self, name: str) -> None:  # noqa: ARG002
+        """Delete the snapshot."""
+        await self.delete_snapshot()
 
 
 class LvmContent:
@@ -93,20 +115,58 @@ class LvmContent:
         The image is a raw file or a logical volume. Another owner's volume of that name is renamed
         or refused, as in ``allocation.is_published``. A running guest may be writing to the disk.
         """
-        system = self._attempt.system
         async with self._active() as volume:
             await self._clean_up()
-            if not disk_types.is_file(image):
-                await images.reclaim(target := VolumeHandle(self._attempt, image))
-                if not await allocation.is_published(target):
-                    await self._to_volume(volume, snapshot, target)
-                await images.seal(target)
-            elif await system.exists(image["path"], image["host"]):
-                await system.sync(dirname(image["path"]), image["host"])
+            await self._publish(
+                image,
+                partial(self._to_volume, volume, snapshot),
+                partial(self._to_file, volume, snapshot, image),
+            )
+
+    @asynccontextmanager
+    async def capturing(self, guest: Guest) -> AsyncIterator[tuple[Capturable, str]]:
+        """Yield the disk that ``guest`` has open, and the path for QEMU's copy of it.
+
+        A thin volume takes a snapshot instead: its path is "", and its group is locked meanwhile.
+        """
+        handle = self._handle
+        async with self._active() as volume:
+            if volume.pool:
+                name = handle.name + EXPORT
+                create = partial(self._capture, volume, name)
+                async with group_locks.keep(self._attempt, handle.group_name):
+                    yield _ThinCapture(create, partial(self._remove, name)), ""
             else:
-                await system.facet(TREES).make_directory(dirname(image["path"]), image["host"])
-                await self._to_file(volume, snapshot, image)
-            await self._clean_up()
+                path = self._scratch + captured.SUFFIX
+                yield backups.track(handle, guest.uuid, guest.device), path
+
+    async def export_captured(self, image: Location) -> None:
+        """Copy the capture to a new volume or raw file, unless that exists, and delete the former.
+
+        Raises ``Failed`` if both are missing.
+        """
+        handle = self._handle
+        path = self._scratch + captured.SUFFIX
+        name = handle.name + EXPORT
+
+        async def to_volume(target: VolumeHandle) -> None:
+            """Copy the captured snapshot or file to the new volume ``target``."""
+            if volume.pool:
+                await self._activate_snapshot(name, captured.LOST)
+                await sources.copy_volume(target, handle, name, volume.size_mb)
+            else:
+                await sources.from_file(target, path, "qcow2", volume.size_mb)
+
+        async def to_file() -> None:
+            """Copy the captured snapshot or file to the raw file ``image``."""
+            if volume.pool:
+                await self._activate_snapshot(name, captured.LOST)
+                await sources.to_file(handle, name, image, "raw", self._scratch)
+            else:
+                await captured.to_file(self._attempt, path, image, "raw")
+
+        async with self._active() as volume:
+            await self._publish(image, to_volume, to_file)
 
     async def save(self, image: Location, disk_format: str) -> None:
         """Replace the file of the persistent ``image`` with a copy of this volume in
@@ -148,6 +208,26 @@ class LvmContent:
             await self._handle.group.connect_stand_in(volume.name, volume.size_mb)
         if self._guest:
             await self._guest.resize(volume.size_mb)
+
+    async def _publish(
+        self,
+        image: Location,
+        to_volume: Callable[[VolumeHandle], Awaitable[None]],
+        to_file: Callable[[], Awaitable[None]],
+    ) -> None:
+        """Create a missing ``image`` with the function for its kind, and delete temporary data."""
+        system = self._attempt.system
+        if not disk_types.is_file(image):
+            await images.reclaim(target := VolumeHandle(self._attempt, image))
+            if not await allocation.is_published(target):
+                await to_volume(target)
+            await images.seal(target)
+        elif await system.exists(image["path"], image["host"]):
+            await system.sync(dirname(image["path"]), image["host"])
+        else:
+            await system.facet(TREES).make_directory(dirname(image["path"]), image["host"])
+            await to_file()
+        await self._clean_up()
 
     async def _to_volume(self, volume: Lv, snapshot: int | None, target: VolumeHandle) -> None:
         """Copy a snapshot, or for None the present content, to the new volume ``target``."""
@@ -193,9 +273,13 @@ class LvmContent:
         name = handle.name + EXPORT if snapshot is None else handle.snapshot(snapshot)
         if snapshot is None:
             await self._capture(volume, name)
-        async with handle.locked() as (group, listing):
+        return await self._activate_snapshot(name, f"{handle.path} has no snapshot {snapshot}")
+
+    async def _activate_snapshot(self, name: str, error: str) -> Lv:
+        """Activate and return the snapshot ``name``. Raise ``Failed(error)`` if it is missing."""
+        async with self._handle.locked() as (group, listing):
             if name not in listing:
-                raise Failed(f"{handle.path} has no snapshot {snapshot}")
+                raise Failed(error)
             await group.activate(name)
             return listing[name]
 

@@ -18,6 +18,11 @@ _RECOVERIES = (
     Flag("", "--recreate", "Delete its disks and deploy it again", 4),
     Flag("", "--delete-db", "Delete the VM from the database only", 5),
 )
+_COPYING = (
+    "\n\nAll disks are copied as of one instant, with the UEFI variables. On Ceph or thin LVM,"
+    "\nthat pauses a guest with several disks briefly. The copy gets a new TPM, so disks that"
+    "\nare sealed to the old one need their recovery key."
+)
 _FORCED_OFF = (
     "\n\nA guest that has not shut down after SHUTDOWN_TIMEOUT (oned.conf; 180 seconds by default)"
     "\nis forced off, and loses its unsaved data."
@@ -45,7 +50,7 @@ COMMANDS = (
     create(vm_options.TEMPLATE, vm_options.HOLD)._replace(repeats=True),
     Command(
         "clone",
-        "Create a copy of a VM, with persistent copies of its disks and new addresses.",
+        "Create a copy of a VM, with persistent copies of its disks and new addresses." + _COPYING,
         "cloning",
         On.ONE,
         parameters=(Argument("name", default=""), vm_options.HOLD),
@@ -54,7 +59,7 @@ COMMANDS = (
     Command(
         "save-template",
         "Create a template from a VM, with copies of its disks.\n\n"
-        "Unlike save, it accepts a running VM, and copies in the background.",
+        "Unlike save, it accepts a running VM, and copies in the background." + _COPYING,
         "saving",
         On.ONE,
         "savetemplate",

@@ -9,19 +9,32 @@ from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores import backends
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import volumes
+
+_PAUSE = "To capture all disks at one instant, the guest is paused for about a second for each."
 
 
 def notes(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> list[str]:
-    """Return a sentence if the guest runs and no single command captures ``disks``, or else []."""
+    """Return a sentence if a backup cannot capture a running guest's ``disks`` with one command."""
+    is_separate = any(backends.of_disk(disk).captures_separately for disk in disks)
+    if vm.lifecycle_state is not State.RUNNING or len(disks) <= 1 or not is_separate:
+        return []
+    if call.has(Level.SHARED_FAULTS):
+        return [_PAUSE]
+    return ["Until the zone's upgrade is complete, only FS_FREEZE captures these disks together."]
+
+
+def notes_on_copy(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> list[str]:
+    """Return a sentence if a clone cannot capture a running guest's ``disks`` with one command.
+
+    Unlike a backup, it takes a snapshot of every Ceph or LVM volume that can have one.
+    """
     if vm.lifecycle_state is not State.RUNNING or len(disks) <= 1:
         return []
-    separate = [backend for backend in map(backends.of_disk, disks) if backend.captures_separately]
-    if not separate:
-        return []
-    cause = f"{separate[0].title} captures one disk at a time"
-    if call.has(Level.SHARED_FAULTS):
-        return [f"{cause}, so the guest is paused for about a second for each disk."]
-    return [f"{cause}, so without FS_FREEZE the disks are from different moments."]
+    if not call.has(Level.SHARED_FAULTS):
+        return ["Until the zone's upgrade is complete, the disks are copied at different moments."]
+    outside = (disk for disk in disks if not volumes.is_in_directory(disk))
+    return [_PAUSE] if any(backends.of_disk(disk).can_snapshot for disk in outside) else []
 
 
 def warn(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> None:
