@@ -145,24 +145,16 @@ def domain_of(cloud, vm):
 
 
 def test_the_machine_for_windows_starts_without_virtio_drives(cloud, visit):
-    cloud.call("datastore.update", cloud.find("datastore", NAME), "DATASTORE_CAPACITY_CHECK = NO", 1)
     cloud.import_image("setup", guests.installer(), "TYPE = CDROM")
     admin = visit(cloud.client.endpoint.replace("/RPC2", "/console/"), cloud.client.session)
     admin.go("vms/new?iso=any", "CPU model")
     for label, value in {"Name": "desk", "Datastore": NAME, "System": "Windows 11"}.items():
         admin.answer(label, value)
-    admin.sees("Press a key")
+    admin.answer("Disk size", "1")
+    admin.sees("needs at least 64 GB")
     admin.button("Create VM").click()
-    admin.page.wait_for_url("**/screen")
-    vm = cloud.find("vm", "desk")
-
-    def deploy():
-        """Overcommit a host, in case none has room for the empty disk of 64 GB."""
-        if cloud.info("vm", vm).find("HISTORY_RECORDS/HISTORY") is None:
-            cloud.call("vm.deploy", vm, cloud.host_id(cloud.lab.hosts[0]), False, -1)
-
-    settle(deploy)
-    domain = domain_of(cloud, vm)
+    admin.sees("Connected")
+    domain = domain_of(cloud, cloud.find("vm", "desk"))
     assert domain.xpath("//disk/target/@bus") == ["sata"] * 3
     path = "//loader/@secure | //clock/@offset | //interface/model/@type | //tpm/@model"
     assert domain.xpath(path) == ["yes", "localtime", "e1000e", "tpm-crb"]

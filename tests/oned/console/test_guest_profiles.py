@@ -44,8 +44,10 @@ async def test_windows_gets_what_its_installer_needs(alice, one):
     assert models == ["tpm-crb", "e1000e", "Haswell"]
     assert [disk["TARGET"][:2] for disk in vm["DISK"]] == ["hd", "hd"]
     assert (vm["MEMORY"], vm["DISK"][0]["SIZE"], vm["TOPOLOGY"]["CORES"]) == ("4096", "65536", "4")
-    for name, value in {"VCPU": "1", "MEMORY": "2G", "NEW_DISK": "20G", "SYSTEM": "dos"}.items():
-        assert (await submit(alice, "vm-install", **WINDOWS | {name: value}))["field"] == name
+    for name, value in {"VCPU": "1", "MEMORY": "2G", "NEW_DISK": "20G"}.items():
+        small = await describe(alice, "vm-install", **WINDOWS | {name: value})
+        assert small["warning"].count("Windows 11 needs at least") == 1
+    assert (await submit(alice, "vm-install", **LINUX, SYSTEM="dos"))["field"] == "SYSTEM"
 
 
 async def test_the_form_says_what_the_hosts_lack(alice, database):

@@ -13,7 +13,7 @@ from functools import cached_property
 
 from oned.console.forms import vm_cpus, vm_new
 from oned.console.forms.base import ApiCall, Form
-from oned.console.forms.fields import Field, Option, Refused
+from oned.console.forms.fields import Field, Option
 from oned.console.forms.vm_base import SIZES, iso_field, network_options, size_field, waiting_notes
 from oned.console.forms.vm_profiles import LINUX, PROFILES, Profile
 from oned.console.viewer import joined
@@ -117,8 +117,17 @@ class InstallVm(Form):
         return [{"NETWORK_ID": str(self.number("NIC"))}] if is_wanted else []
 
     def warning(self) -> str:
-        """Return a warning if the network ignores the chosen security group, and otherwise ""."""
-        return vm_new.unfiltered(self, self._nics())
+        """Return a warning if the VM is too small or its security group has no effect, or ""."""
+        return " ".join((*self._shortfalls(), vm_new.unfiltered(self, self._nics()))).strip()
+
+    def _shortfalls(self) -> Iterator[str]:
+        """Yield a sentence for each size that is below what the system's installer requires."""
+        profile = self._profile
+        for name, least in profile.sizes.items():
+            if profile.requires_sizes and self.number(name) < least:
+                field = self.asked[name]
+                amount = wording.size(least) if isinstance(field.kind, types.Size) else least
+                yield f"{field.label}: {profile.label} needs at least {amount}."
 
     def notes(self) -> list[str]:
         """Return the profile's advice for the installation."""
@@ -141,13 +150,7 @@ class InstallVm(Form):
         return []
 
     def call(self) -> ApiCall:
-        """Build the ``one.vm.allocate`` call. Raise ``Refused`` if the system needs a larger VM."""
-        profile = self._profile
-        for name, least in profile.sizes.items():
-            if profile.requires_sizes and self.number(name) < least:
-                is_size = isinstance(self.asked[name].kind, types.Size)
-                amount = wording.size(least) if is_size else least
-                raise Refused(name, f"{profile.label} needs at least {amount}")
+        """Build the ``one.vm.allocate`` call."""
         return ApiCall("one.vm.allocate", self._vm_template().to_text())
 
     def _vm_template(self) -> Template:

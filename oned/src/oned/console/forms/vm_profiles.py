@@ -24,7 +24,7 @@ class Profile:
     Attributes:
         summary: what the form says about the hardware.
         sizes: the proposed sizes by field name, in MB or as a count.
-        requires_sizes: the system's installer refuses anything smaller.
+        requires_sizes: the usual installer refuses anything smaller, so the form warns of that.
         has_one_socket: all vCPUs are cores of one socket.
         vectors: further attributes of the VM.
         notes: advice for the installation.
