@@ -188,7 +188,7 @@ SYSTEM = (
             "tests/oned/cli/test_shared_files.py",
             "tests/oned/model/test_encryption.py",
             "tests/oned/net/test_ssh_files.py",
-            *_files("tests/oned/resources/vms/machine", "dedicated vm_hardware"),
+            *_files("tests/oned/resources/vms/machine", "cpus dedicated vm_hardware"),
             "tests/alerts/test_alerts.py",
             "tests/chart/",
             "tests/workflows/",
@@ -345,7 +345,7 @@ SLOW = (
         (
             *_files("tests/cloud", "days_work lost_hosts migration migration_orders plans uefi"),
             "tests/cloud/test_clones.py",
-            "tests/cloud/test_host_upgrade.py",
+            *_files("tests/cloud", "host_upgrade unequal_cpus"),
         ),
         needs=("host lab", "Debian 13 hosts", "UEFI guest"),
         workers_per_cpu=1,

@@ -47,8 +47,7 @@ def without_room(call: Call, hosts: Sequence[Host]) -> Steps[dict[int, int]]:
     )
     alike: defaultdict[object, list[Host]] = defaultdict(list)
     for host in hosts:
-        default = tuple((host.template.vector("CPU_MODEL") or {}).items())
-        alike[cpus.offer(host), default].append(host)
+        alike[cpus.kind(host)].append(host)
     left = {}
     for host in hosts:
         booked = yield from _by_unsuitable_hosts(call, host, list(alike.values()))

@@ -10,6 +10,8 @@ initial_tpm    decides which new VM gets the TPM of a restored backup
 initial_variables  the UEFI variables that a VM gets from its boot image
 uuids          keeps OS/UUID unique
 architectures  checks that a host can run the VM's architecture
-software       checks that a host has the VM's emulator, firmware and TPM
-booted         checks that a host has the exact machine type of a running guest
+cpu_settings   resolves the CPU model and flags of a boot
+cpus           compares a guest's CPU with a host's
+software       checks that a host has the VM's emulator, firmware, TPM and CPU
+booted         checks that a host has the exact machine type and CPU of a running guest
 """

@@ -8,7 +8,7 @@ describes.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -101,30 +101,31 @@ def offer(host: Host) -> Offer:
 
 
 def boot_refusals(call: Call, vm: Vm) -> Callable[[Host], str]:
-    """Return a function that names what a host's CPU lacks for the VM's next boot, or gives "".
-
-    An emulator boots any model, and drops the features that it lacks. So such a host is refused
-    only if another emulating host of its cluster lacks nothing.
-    """
-    emulated: dict[int, set[Offer]] = {}
+    """Return a function that names what a host's CPU lacks for the VM's next boot, or gives ""."""
+    home = vm.current_history.hid if vm.lifecycle_state.is_on_host else None
+    lacks: dict[Hashable, str] = {}
 
     def refusal(host: Host) -> str:
-        """Return a message about the CPU model or features that the host lacks, or ""."""
-        offered = offer(host)
-        if not any(offered) or not offered.lack(cpu := _wanted(call, vm, host)):
+        """Return what the host lacks, or "". It is computed once for each kind of host."""
+        if not any(offer(host)):
             return ""
-        if _boots_although_unlisted(call, vm, cpu.model):
-            if vm.lifecycle_state.is_on_host and host.oid == vm.current_history.hid:
-                return ""
-            cpu = cpu.as_features()
-        if host.vm_mad == _EMULATOR:
-            if host.cluster_id not in emulated:
-                emulated[host.cluster_id] = _emulated_offers(call, host.cluster_id)
-            if all(other.lack(cpu) for other in emulated[host.cluster_id]):
-                return ""
-        return offered.lack(cpu)
+        is_home = host.oid == home
+        if (key := (kind(host), is_home)) not in lacks:
+            lacks[key] = _lack_at_boot(call, vm, host, is_home=is_home)
+        return lacks[key]
 
     return refusal
+
+
+def kind(host: Host) -> Hashable:
+    """Return a key that is equal for hosts with the same CPU, hypervisor and relevant defaults."""
+    template = host.template
+    defaults = (
+        (name, template.get(name), *(template.vector(name) or {}).items())
+        for name in ("CPU_MODEL", "EMULATOR", "OS", "RAW")
+        if name in template
+    )
+    return offer(host), host.cluster_id, host.vm_mad, *defaults
 
 
 def of_last_boot(call: Call, vm: Vm) -> Cpu:
@@ -145,6 +146,25 @@ def at_home(call: Call, vm: Vm) -> Cpu:
     if cpu.model not in offered.models:
         cpu = cpu.as_features()
     return Cpu(cpu.model, cpu.features & offered.features)
+
+
+def _lack_at_boot(call: Call, vm: Vm, host: Host, *, is_home: bool) -> str:
+    """Return a message about the CPU model or features that a host lacks for a boot, or "".
+
+    ``is_home`` says that the VM is on that host. An emulator boots any model, and drops the missing
+    features. So it is refused only if another emulating host of its cluster lacks nothing.
+    """
+    offered = offer(host)
+    cpu = _wanted(call, vm, host)
+    if not offered.lack(cpu):
+        return ""
+    if _boots_although_unlisted(call, vm, cpu.model):
+        cpu = Cpu() if is_home else cpu.as_features()
+    if host.vm_mad == _EMULATOR and all(
+        other.lack(cpu) for other in _emulated_offers(call, host.cluster_id)
+    ):
+        return ""
+    return offered.lack(cpu)
 
 
 def _wanted(call: Call, vm: Vm, host: Host) -> Cpu:
