@@ -225,3 +225,19 @@ def test_an_endpoint_that_never_comes_is_not_waited_for_longer(monkeypatch):
         started = time.monotonic()
         client.wait_until_reachable(1)
         assert 1 <= time.monotonic() - started < 10
+
+
+def test_unusable_authorities_are_named_but_keys_beside_good_ones_are_not(tmp_path, capsys):
+    pem = create_authority(tmp_path, str(uuid.uuid4())).certificate_pem
+    (tmp_path / "ca.crt").write_bytes("# Főtanúsítvány\n".encode() + pem)
+    (tmp_path / "ca.key").rename(tmp_path / "key.pem")
+    (tmp_path / "cut.pem").write_bytes(pem[:90])
+    (tmp_path / "huge.crt").write_bytes(bytes(2**20 + 1))
+    load_authorities(context := ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), tmp_path)
+    assert len(context.get_ca_certs()) == 1
+    cut, huge = capsys.readouterr().err.splitlines()
+    assert "cut.pem is skipped: it holds a certificate that is damaged" in cut
+    assert "huge.crt is skipped: it is too large" in huge
+    (tmp_path / "ca.crt").unlink()
+    load_authorities(context, tmp_path)
+    assert "key.pem is skipped: it holds no PEM certificate" in capsys.readouterr().err

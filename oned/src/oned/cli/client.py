@@ -25,8 +25,8 @@ from typing import Any
 from urllib.parse import urlsplit
 from xml.parsers.expat import ExpatError
 
-from oned import textfiles
 from oned.agent.trust import client_context
+from oned.cli import authorities
 from oned.cli.credentials import POD_AUTHORITIES, pod_endpoint
 from oned.errors import OnedError
 from oned.model.calls.failures import FailureKind
@@ -497,24 +497,23 @@ def load_authorities(context: ssl.SSLContext, directory: Path) -> None:
     """Trust the certificates in a directory's files, whatever the files are called.
 
     Files beyond ``CERTIFICATES_MAX``, and those larger than ``CERTIFICATE_BYTES``, are skipped.
+    Print a warning on standard error for each of the first ten skipped or unusable certificates.
 
     Raises:
         ClientError: the directory or one of its files cannot be read.
     """
     try:
-        texts = _read_files(directory)
+        files = _read_files(directory)
     except OSError as error:
         raise ClientError(f"{directory}: {_reason(error)}") from None
-    for text in texts:
-        # Skip files that are not certificates.
-        with contextlib.suppress(ssl.SSLError, ValueError, textfiles.NotText):
-            context.load_verify_locations(cadata=textfiles.decode(text))
+    for warning in authorities.trust(context, files)[:10]:
+        sys.stderr.write(f"Warning: {printable(warning)}\n")
 
 
-def _read_files(directory: Path) -> list[bytes]:
+def _read_files(directory: Path) -> dict[Path, bytes | None]:
     """Return the contents of a directory's files, and retry if one vanishes.
 
-    Files beyond the limits of number and size are skipped. Files are replaced by renaming, or on
+    Files beyond the limits of number and size have None. Files are replaced by renaming, or on
     Kubernetes by changing a link. In both cases, a listed name may be gone by the time it is read.
 
     Raises:
@@ -526,13 +525,11 @@ def _read_files(directory: Path) -> list[bytes]:
     return _read_listed(directory)
 
 
-def _read_listed(directory: Path) -> list[bytes]:
-    """List a directory once, and return the contents of up to ``CERTIFICATES_MAX`` files.
-
-    Files larger than ``CERTIFICATE_BYTES`` are skipped.
-    """
-    files = sorted(path for path in directory.iterdir() if path.is_file())[:CERTIFICATES_MAX]
-    return [path.read_bytes() for path in files if path.stat().st_size <= CERTIFICATE_BYTES]
+def _read_listed(directory: Path) -> dict[Path, bytes | None]:
+    """List a directory once, and return each file's content, or None if it exceeds a limit."""
+    files = sorted(path for path in directory.iterdir() if path.is_file())
+    small = (path for path in files[:CERTIFICATES_MAX] if path.stat().st_size <= CERTIFICATE_BYTES)
+    return dict.fromkeys(files) | {path: path.read_bytes() for path in small}
 
 
 def _reason(error: OSError) -> str:
