@@ -128,3 +128,10 @@ async def test_a_gateway_that_a_vm_has_gets_a_note(admin, alice, one, *, prefix,
     await one("vm.recover", 0, 3)
     await submit(admin, "vn-hold", 0, IP=first)
     assert "is on hold" in (await describe(admin, "vn-edit", 0, **{name: first}))["notes"][0]
+
+
+async def test_an_administrator_corrects_the_uplink(admin):
+    await submit(admin, "vn-create", **LAN, IP="192.0.2.0/24", PHYDEV="eth0")
+    assert "error" not in await submit(admin, "vn-edit", 0, PHYDEV="eth1")
+    fields = str(await describe(admin, "vn-edit", 0))
+    assert ("eth1" in fields, "eth0" in fields) == (True, False)

@@ -225,11 +225,7 @@ class NewNetwork(_WithRange):
         yield Field("VN_MAD", "Driver", drivers.VN_MAD, is_required=True, options=options)
         driver = drivers.DRIVERS.get(self.typed.get("VN_MAD", ""), drivers.Driver())
         yield Field("BRIDGE", "Bridge", declared(NETWORK, "BRIDGE"), hint="Empty: a new one.")
-        kind = declared(NETWORK, "PHYDEV")
-        hint = "A spare interface, without an address of the host. Empty: none is added."
-        if driver.uplink:
-            hint = f"The interface that carries the {driver.uplink.upper()}. Hosts may use it too."
-        yield Field("PHYDEV", "Uplink", kind, hint=hint, is_required=bool(driver.uplink))
+        yield _uplink_field(driver)
         if driver.uplink:
             label = f"{driver.uplink.upper()} ID"
             yield Field(driver.uplink_id, label, drivers.ID, hint="Empty: a free one.")
@@ -281,6 +277,15 @@ class NewNetwork(_WithRange):
         return ApiCall("one.vn.allocate", template.to_text(), cluster, gid)
 
 
+def _uplink_field(driver: drivers.Driver, current: str = "") -> Field:
+    """Build the field for PHYDEV, with a hint that suits the driver."""
+    hint = "A spare interface, without an address of the host. Empty: none is added."
+    if driver.uplink:
+        hint = f"The interface that carries the {driver.uplink.upper()}. Hosts may use it too."
+    kind = declared(NETWORK, "PHYDEV")
+    return Field("PHYDEV", "Uplink", kind, current, hint=hint, is_required=bool(driver.uplink))
+
+
 def _group_field(viewer: Viewer) -> Field:
     """Build the field that restricts a new network to one group, or leaves access to VDCs."""
     groups = options_of(viewer, "one.grouppool.info")
@@ -302,7 +307,7 @@ class EditNetwork(Form):
     def fields(self) -> Iterator[Field]:
         """Ask for mask, gateways and DNS, and for security groups if the network filters traffic.
 
-        On Open vSwitch, administrators are also asked whether it should filter.
+        Administrators are also asked for the uplink, and whether Open vSwitch should filter.
         """
         network = self.viewer.network(self.id)
         current = Template()
@@ -313,6 +318,10 @@ class EditNetwork(Form):
             if name != "GATEWAY6" or has_ip6 or current.get(name):
                 yield Field(name, label, declared(NETWORK, name), current.get(name))
         yield replace(_DNS, default=current.get("DNS"))
+        if self.viewer.caller.is_admin and self.network.vn_mad in drivers.DRIVERS.keys() - {
+            "dummy"
+        }:
+            yield _uplink_field(drivers.DRIVERS[self.network.vn_mad], self.network.phydev)
         driver = summaries.driver(network)
         if filtering.is_on_switch(driver) and self.viewer.caller.is_admin:
             yield Field(
