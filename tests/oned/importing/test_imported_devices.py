@@ -9,6 +9,7 @@ import lzma
 from pathlib import Path
 
 import pytest
+from lxml import etree
 
 from lab.opennebula import Database
 from oned.importing.steps import vm_devices
@@ -81,6 +82,8 @@ def test_a_cloud_of_6_10_answers_as_recorded_after_each_network_is_updated(impor
         zone.call("datastore.update", datastore, TemplateArgument.parse("BRIDGE_LIST = store"), 1)
     running(zone)
     for network in range(11):
+        shown = etree.tostring(zone.info("vn", network).find("TEMPLATE"), encoding="unicode")
+        zone.call("vn.update", network, TemplateArgument.parse(shown), 0)
         update(zone, "OUTBOUND_AVG_BW = 123", network=network)
     zone.check()
     differences = []
@@ -259,3 +262,17 @@ def test_templates_with_a_filter_are_named(imported):
     cloud.add("VNTEMPLATE", "network", REGTIME=1, TEMPLATE=filtered)
     cloud.add("VNTEMPLATE", "range", REGTIME=1, TEMPLATE={"AR": [filtered]})
     assert str(imported(cloud).findings("note")).count("FILTER is not supported") == 3
+
+
+@pytest.mark.parametrize("appends", [0, 1])
+def test_own_values_survive_updates_of_the_nic_and_its_range(imported, appends):
+    own = {"VLAN_ID": "77", "MTU": "1400", "FILTER": "clean-traffic"}
+    zone = running(imported(cloud_with(own)))
+    request = ({} if appends else devices(zone)[0]) | {"INBOUND_AVG_BW": 5}
+    items = ", ".join(f'{key} = "{value}"' for key, value in request.items())
+    zone.call("vm.updatenic", 0, 0, TemplateArgument.parse(f"NIC = [{items}]"), appends)
+    finish_orders(zone)
+    zone.call("vn.update_ar", 0, TemplateArgument.parse("AR = [AR_ID = 0, OUTBOUND_AVG_BW = 6]"))
+    update(zone)
+    expected = own | {"INBOUND_AVG_BW": "5", "OUTBOUND_AVG_BW": "6"}
+    assert expected.items() <= devices(zone)[0].items()

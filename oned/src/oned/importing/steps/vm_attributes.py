@@ -32,7 +32,7 @@ _GENERATED = {
     "DISK": frozenset({"SIZE"}),
 }
 """Items that the old daemon has set, in a form that a template may not have."""
-_NICS = ("NIC", "NIC_ALIAS", "PCI")
+NICS = ("NIC", "NIC_ALIAS", "PCI")
 _LINK = Schema({**drivers.INHERITED, "VN_MAD": TEXT, "FILTER": security.FILTER_NAME})
 """The types of the items that a connected NIC has in effect, although no template may set them."""
 _DISPENSABLE = {*network_attributes.LINK.fields} - {"EXTERNAL", *drivers.IDS, *drivers.VLAN_LISTS}
@@ -116,7 +116,7 @@ def _requested(name: str, vector: Mapping[str, str], faults: list[Fault]) -> Map
 
     Those are validated as a network's are, and their faults are appended to ``faults``.
     """
-    if name not in _NICS or "AR_ID" not in vector:
+    if name not in NICS or "AR_ID" not in vector:
         return vector
     faults.extend(
         _weighed(name, key, fault)
@@ -134,7 +134,7 @@ def _link_fault(name: str, key: str, text: str) -> Fault | None:
 
 def _weighed(name: str, key: str, fault: Fault) -> Fault:
     """Return ``fault``, as a mere warning if it concerns a dispensable item of a NIC."""
-    return fault._replace(is_refused=False) if name in _NICS and key in _DISPENSABLE else fault
+    return fault._replace(is_refused=False) if name in NICS and key in _DISPENSABLE else fault
 
 
 def _changes(name: str, vector: Mapping[str, str], faults: list[Fault]) -> dict[str, str]:

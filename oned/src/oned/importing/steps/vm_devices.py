@@ -26,7 +26,6 @@ from oned.resources.vms.network import nic_links, own_links, security
 Items = Mapping[str, str]
 _Notes = Iterator[tuple[str, str]]
 
-_NICS = ("NIC", "NIC_ALIAS", "PCI")
 _SETTINGS = (*links.LIVE, *BANDWIDTH_LIMITS)
 _MARKS = (nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK)
 """OneZone's own items in a NIC. They are discarded, since any OpenNebula user could write them."""
@@ -51,7 +50,7 @@ def derive_nics(space: Workspace, vm: Vm) -> None:
     Rewrite their link settings in canonical form, and mark their own bandwidth limits. Report each
     setting that differs from its network's.
     """
-    for name in _NICS:
+    for name in vm_attributes.NICS:
         stored = [dict(device) for device in vm.spec.vectors(name)]
         devices = [{key: nic[key] for key in nic if key not in _MARKS} for nic in stored]
         for nic in devices:

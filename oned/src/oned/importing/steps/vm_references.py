@@ -12,7 +12,7 @@ import re
 from collections.abc import Mapping
 
 from oned.importing import bodies
-from oned.importing.steps import routers
+from oned.importing.steps import routers, vm_attributes
 from oned.importing.steps.leases import Leases
 from oned.importing.steps.vm_uses import Uses
 from oned.importing.workspace import Workspace
@@ -181,6 +181,6 @@ class References:
 def _move_to_range(vm: Vm, nic: Mapping[str, str], range_id: int) -> None:
     """Set AR_ID in the VM's NIC, alias or PCI NIC ``nic``, so that its lease can be released."""
     moved = {**nic, "AR_ID": str(range_id)}
-    for name in ("NIC", "NIC_ALIAS", "PCI"):
+    for name in vm_attributes.NICS:
         devices = [moved if device == nic else dict(device) for device in vm.spec.vectors(name)]
         bodies.replace(vm.spec, name, devices)
