@@ -9,20 +9,16 @@ from typing import NamedTuple
 
 from oned.model.calls.call import Call
 from oned.model.calls.slices import OBJECT, QUERY, Steps
+from oned.model.pools.paths import BodyPath
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms.machine import cpus
 from oned.resources.vms.model import Vm
 
 _BOOKED = (
-    "SELECT vm, memory_kb, cpu, NULL FROM placements"
+    "SELECT vm, memory_kb, cpu FROM placements"
     " WHERE vm IN (SELECT value FROM json_each(?)) AND host_id = ? AND role = 'home'"
 )
-_BOOKED_WITH_CPU_MODEL = (
-    "SELECT vm, memory_kb, cpu, substr(body, instr(body, '<CPU_MODEL>'),"
-    " instr(body, '</CPU_MODEL>') - instr(body, '<CPU_MODEL>'))"
-    " FROM placements JOIN vm_pool ON oid = vm"
-    " WHERE vm IN (SELECT value FROM json_each(?)) AND host_id = ? AND role = 'home'"
-)
+_CPU_MODEL = BodyPath(Vm.KIND, "TEMPLATE/CPU_MODEL")
 
 
 class Size(NamedTuple):
@@ -71,13 +67,16 @@ def _by_unsuitable_hosts(
     """Count a host's VMs by size, grouped by the IDs of the hosts that lack their CPU.
 
     ``kinds`` are the cluster's hosts, grouped by their CPU. To stay cheap, only one VM for each
-    CPU_MODEL is loaded, and none if all hosts are alike. The empty set is always a key.
+    CPU_MODEL is parsed, and none if all hosts are alike. The empty set is always a key.
     """
-    query = _BOOKED_WITH_CPU_MODEL if len(kinds) > 1 else _BOOKED
-    rows = call.reader.rows(query, (str(sorted(host.vms)), host.oid))
-    unsuitable: dict[object, frozenset[int]] = {None: frozenset()}
+    rows = call.reader.rows(_BOOKED, (str(sorted(host.vms)), host.oid))
+    unsuitable: dict[str | None, frozenset[int]] = {None: frozenset()}
     booked: dict[frozenset[int], Counter[Size]] = {frozenset(): Counter()}
-    for oid, memory_kb, cpu, cpu_model in rows:
+    for oid, memory_kb, cpu in rows:
+        cpu_model = None
+        if len(kinds) > 1 and (row := Vm.KIND.rows.read(call.reader, (oid,))):
+            cpu_model = "".join(_CPU_MODEL.elements(str(row[2])))
+            yield QUERY
         if cpu_model not in unsuitable:
             refusal = cpus.boot_refusals(call, call.load(Vm, int(oid or 0)))
             # A VM's own host is judged more leniently, so it does not represent its kind.
