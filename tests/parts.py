@@ -337,7 +337,7 @@ SLOW = (
             *_files("tests/cloud", "reconfiguration restored_zone undeploy"),
             "tests/oned/processes/test_upgrade_with_guests.py",
         ),
-        needs=("host lab", "Debian guest"),
+        needs=("host lab", "Debian guest", "UEFI guest"),
         workers_per_cpu=1,
     ),
     Part(
@@ -435,7 +435,12 @@ SLOW = (
         needs=("host lab", "S3 server"),
         workers_per_cpu=1,
     ),
-    Part("console", ("tests/console/",), needs=("browser", "host lab"), workers_per_cpu=0),
+    Part(
+        "console",
+        ("tests/console/",),
+        needs=("browser", "host lab", "UEFI guest"),
+        workers_per_cpu=0,
+    ),
     Part(
         "sign-on",
         _files("tests/console", "sign_on keycloak"),

@@ -72,3 +72,14 @@ async def test_a_tpm_and_another_cpu_model_can_follow(alice, one):
         assert "error" not in await submit(alice, "vm-cpu-model", 0, CPU_MODEL=model)
         shown = (await alice.view(view="vm", id=0))["data"]
         assert (shown["cpu_model"], shown["tpm"]) == (model, "tpm-crb")
+
+
+async def test_a_cpu_model_that_would_not_apply_is_warned_of(admin, one, vm):
+    async def warning(model):
+        return (await describe(admin, "vm-cpu-model", vm, CPU_MODEL=model))["warning"]
+
+    await one("vm.deploy", vm, 1, False, -1)
+    assert "lacks Broadwell" in await warning("Broadwell")
+    assert [await warning(model) for model in ("", "Haswell", "host-model")] == [""] * 3
+    await one("cluster.update", 0, "EVC_MODE=Nehalem", 1)
+    assert "no effect" in await warning("Haswell")

@@ -21,8 +21,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.hosts import Host
 from oned.resources.settings.vm_settings.fields import CPU_MODES
 from oned.resources.vms.definition import spec
-from oned.resources.vms.domain import cpu
-from oned.resources.vms.machine import firmware, hardware
+from oned.resources.vms.machine import cpu_settings, cpus, firmware, hardware
 
 _USUAL = "usual"
 
@@ -138,11 +137,11 @@ class CpuModel(_Change):
         """Return a warning if the VM's cluster overrides the model or its host lacks it, or ""."""
         if (host := self._host) is None:
             return ""
-        if forced := cpu.cluster_model(self.viewer.call().view(Cluster, host.cluster_id), self.vm):
+        cluster = self.viewer.call().view(Cluster, host.cluster_id)
+        if forced := cpu_settings.cluster_model(cluster, self.vm):
             return f"This has no effect while the cluster gives every VM the model {forced}."
         model = self.values["CPU_MODEL"]
-        offered = host.template.get("KVM_CPU_MODELS").split()
-        if offered and model not in ("", *CPU_MODES.words, *offered):
+        if model not in CPU_MODES.words and cpus.offer(host).lack(cpus.Cpu(model)):
             return f"The VM's host lacks {model}, so the VM cannot start there."
         return ""
 
