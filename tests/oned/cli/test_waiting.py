@@ -1,5 +1,8 @@
 """Which commands take ``--wait``, and how they deal with failures and outages."""
 
+from itertools import repeat
+from types import SimpleNamespace
+
 import pytest
 
 from oned.cli import programs
@@ -34,8 +37,9 @@ def test_every_method_that_changes_a_vm_is_classified_and_its_command_waits():
 def reboot(run, front_end, refusal):
     """Run ``reboot --wait`` while polls give these statuses in turn; None is an outage."""
 
-    def reboot(*statuses, answer=7):
+    def reboot(*statuses, answer=7, outputs="", option="--wait"):
         remaining = iter(statuses)
+        percents = iter(outputs) if outputs else repeat(4)
 
         def outcome(_vm, *request):
             assert request in ((), ("one.vm.action", 5))
@@ -48,9 +52,11 @@ def reboot(run, front_end, refusal):
         front_end.answers = {
             "one.vm.action": answer,
             "one.vm.outcome": outcome,
-            "one.vm.operations": "<A><OPERATION><ORDER><OUTPUT>4%</OUTPUT></ORDER></OPERATION></A>",
+            "one.vm.operations": lambda *_: (
+                f"<A><OPERATION><ORDER><OUTPUT>{next(percents)}%</OUTPUT></ORDER></OPERATION></A>"
+            ),
         }
-        return run(programs.load("onevm"), "reboot", 7, "--wait", "--endpoint", front_end.endpoint)
+        return run(programs.load("onevm"), "reboot", 7, option, "--endpoint", front_end.endpoint)
 
     return reboot
 
@@ -66,7 +72,22 @@ def reboot(run, front_end, refusal):
 def test_the_outcome_after_an_outage_decides_the_exit_code(reboot, status, code, text):
     result = reboot("open", None, status)
     assert (result.code, result.out) == (code, "")
-    assert result.err.startswith(f"VM 7: waiting up to 3600 s: RUNNING, Why, 4%\nVM 7: {text}")
+    assert result.err.startswith(f"VM 7: waiting: RUNNING, Why, 4%\nVM 7: {text}")
+
+
+@pytest.mark.parametrize(
+    ("option", "outputs", "text"),
+    [
+        ("--wait", "1234", "done"),
+        ("--wait", "1222", "not finished after 3600 s without progress"),
+        ("--wait-timeout=3600", "1234", "not finished after 3600 s, and"),
+    ],
+)
+def test_progress_postpones_only_the_default_timeout(reboot, monkeypatch, option, outputs, text):
+    pauses = []
+    clock = SimpleNamespace(sleep=pauses.append, monotonic=lambda: 2000 * len(pauses))
+    monkeypatch.setattr("oned.cli.toolkit.waiting.time", clock)
+    assert f"VM 7: {text}" in reboot(*["open"] * 4, "done", outputs=outputs, option=option).err
 
 
 @pytest.mark.parametrize(("status", "code"), [("done", 0), ("none", 255)])

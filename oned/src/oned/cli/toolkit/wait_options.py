@@ -25,7 +25,8 @@ def waitable(function: Callable[..., Any]) -> Callable[..., Any]:
         "--wait-timeout",
         type=click.IntRange(1, 10**9),
         metavar="seconds",
-        help=f"Wait at most this long (default: {_TIMEOUT_SECONDS}); implies --wait",
+        help=f"Wait at most this long (default: {_TIMEOUT_SECONDS} without progress);"
+        " implies --wait",
     )
     @functools.wraps(function)
     def wrapper(session: Session, *, wait: bool, wait_timeout: int | None, **kwargs: Any) -> None:
@@ -39,6 +40,6 @@ def waitable(function: Callable[..., Any]) -> Callable[..., Any]:
         from oned.cli.toolkit import waiting  # noqa: PLC0415 (only --wait needs it)
 
         command = functools.partial(function, **kwargs)
-        waiting.run(session, command, wait_timeout or _TIMEOUT_SECONDS)
+        waiting.run(session, command, wait_timeout or _TIMEOUT_SECONDS, is_fixed=bool(wait_timeout))
 
     return wrapper

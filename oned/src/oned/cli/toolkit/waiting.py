@@ -38,23 +38,29 @@ return there. That host may be down, which does not make the move a failure."""
 class _Request:
     """A call of ``method`` on a VM, whose log was then at ``position``: -1 for a new VM.
 
-    ``progress`` is the last text shown, and ``done_at`` the time when success was first seen.
+    ``progress`` is the last text shown, ``output`` the hosts' last part of it, and ``done_at`` the
+    time when success was first seen.
     """
 
     vm: int
     method: str
     position: int = -1
     progress: str = ""
+    output: str = ""
     done_at: float | None = None
 
 
-def run(session: Session, command: Callable[[Session], object], seconds: int) -> None:
+def run(
+    session: Session, command: Callable[[Session], object], seconds: int, *, is_fixed: bool
+) -> None:
     """Run ``command``, and wait for its operations until ``seconds`` have passed.
+
+    Unless ``is_fixed``, the time starts again whenever a host reports new progress.
 
     Exit with an error unless all succeed. If the command fails for some VMs, the operations of the
     others are still awaited.
     """
-    waiting = _WaitingSession(session, seconds)
+    waiting = _WaitingSession(session, seconds, is_fixed=is_fixed)
     try:
         command(waiting)
     except (click.exceptions.Exit, ClientError, CommandError):
@@ -67,10 +73,11 @@ def run(session: Session, command: Callable[[Session], object], seconds: int) ->
 class _WaitingSession(Session):
     """A session that remembers its calls on VMs, and can wait for their outcomes."""
 
-    def __init__(self, session: Session, seconds: int) -> None:
+    def __init__(self, session: Session, seconds: int, *, is_fixed: bool) -> None:
         super().__init__(lambda: session.client, verbose=session.verbose)
         self._plain = session
         self._seconds = seconds
+        self._is_fixed = is_fixed
         self._requests: list[_Request] = []
         self._line = StatusLine()
         self._has_failed = False
@@ -140,7 +147,8 @@ class _WaitingSession(Session):
         if status == "open":
             if now < self._deadline:
                 return True
-            late = f"not finished after {self._seconds} s, and continues"
+            idle = "" if self._is_fixed else " without progress"
+            late = f"not finished after {self._seconds} s{idle}, and continues"
             self._fail(request, f"{late}: {request.progress}")
         elif status == "failed":
             self._fail(request, f"failed, now {state}: {message}")
@@ -156,11 +164,19 @@ class _WaitingSession(Session):
         return False
 
     def _update_progress(self, request: _Request, *facts: str | None) -> None:
-        """Set the progress to ``facts`` and the hosts' latest output. Print it the first time."""
+        """Set the progress to ``facts`` and the hosts' latest output. Print it the first time.
+
+        New output postpones the deadline, unless that is fixed.
+        """
         outputs = self._read("one.vm.operations", request.vm).iterfind("OPERATION/ORDER/OUTPUT")
-        text = ", ".join(filter(None, (*facts, *(output.text for output in outputs))))
+        output = ", ".join(element.text for element in outputs if element.text)
+        if output and output != request.output and not self._is_fixed:
+            self._deadline = time.monotonic() + self._seconds
+        request.output = output or request.output
+        text = ", ".join(filter(None, (*facts, output)))
         if not request.progress:
-            self._say(request, f"waiting up to {self._seconds} s: {text}")
+            limit = f" up to {self._seconds} s" if self._is_fixed else ""
+            self._say(request, f"waiting{limit}: {text}")
         request.progress = " ".join(text.split())
 
     def _fail(self, request: _Request, text: str) -> None:
