@@ -51,10 +51,12 @@ class Guest:
         await attempt.check()
         await libvirt.start_mirror(self.uuid, self.device, path, disk_format, attempt.lock)
         delay = POLL_SECONDS
+        meter = progress.Meter(attempt.restart_timeout)
         while not (drive := await self._drive()).is_in_sync:
             if drive.mirror is None:
                 raise Failed(f"The copy to {path} failed. Is its datastore full?")
-            await attempt.say(progress.line("Copying", drive.mirror.sent, drive.mirror.total))
+            job = meter.update(drive.mirror)
+            await attempt.say(progress.line("Copying", job.sent, job.total))
             await attempt.pause(delay)
             delay = progress.SECONDS
         await attempt.system.sync(path)  # QEMU's last flush must be short: the guest waits for it.
