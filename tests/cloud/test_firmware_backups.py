@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from lab.cloudlab.cloud import DATASTORES, Cloud, vm_template
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
 from lab.cloudlab.gates import JOURNAL, Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
@@ -56,23 +56,25 @@ def test_a_lost_guest_returns_with_its_boot_entry_and_its_tpm(
     vault = Vault(cloud, "restic")
     guest = boot(cloud, zone, guests.uefi(), tmp_path)
     counters(guest)
-    guests.install_uefi(cloud.address(guest.vm))
+    installed = {"folders": "/esp/EFI/debian"}
+    settle(lambda: guests.page(cloud.address(guest.vm), "/cgi-bin/install") != installed)
     (backup,) = vault.back_up(guest)
-    counters(guest)
-    merged = state_of(guest)
+    in_tpm, in_variables = counters(guest)
     with guest.leader_killed("capture", Moment.AFTER):
         guest.call("backup", -1, False)
-    in_tpm, in_variables = counters(guest)
+    counters(guest)
+    guest.act("poweroff-hard", State.POWEROFF)
     assert vault.back_up(guest) == {backup: [1, 2]}
 
-    guest.act("poweroff-hard", State.POWEROFF)
-    assert not set(state_of(guest)) & set(merged)
+    newest = state_of(guest)
+    guest.change("restore", backup, 1, -1)
+    assert not set(state_of(guest)) & set(newest)
     with guest.leader_killed("restore-disks", Moment.AFTER):
-        guest.call("restore", backup, 1, -1)
-    assert state_of(guest) == merged
+        guest.call("restore", backup, 2, -1)
+    assert state_of(guest) == newest
 
     guest.act("terminate-hard", State.DONE)
-    template, _ = vault.restore_as_new(backup, cloud.find("datastore", "lab"), "")
+    template, _ = vault.restore_as_new(backup, cloud.find("datastore", "lab"), "INCREMENT_ID=1")
     copy = Guest(cloud, zone, cloud.call("template.instantiate", template, "", False, "", False))
     copy.wait()
     restored_tpm, restored_variables = counters(copy)

@@ -9,7 +9,5 @@ CASES = {
     "tpm-migrate": Case("create-with-tpm", "migrate", storages=(LOCAL,)),
     "tpm-live-migrate": Case("create-with-tpm", "live-migrate", _ENDS),
     "tpm-backup": Case("create-with-tpm backup backup", "backup", storages=(LOCAL,)),
-    "tpm-restore": Case(
-        "create-with-tpm backup poweroff-hard", "restore resume", storages=(LOCAL,)
-    ),
+    "tpm-restore": Case("create-with-tpm backup poweroff-hard", "restore", storages=(LOCAL,)),
 }

@@ -79,7 +79,7 @@ def _context(key: bytes, nonce: bytes, *, encrypts: bool) -> Iterator[Callable[.
 
     def call(name: str, *arguments: object) -> None:
         """Call a function with the context as its first argument. Raise ``Failed`` on an error."""
-        if not context or getattr(library, name)(context, *arguments) != 1:
+        if not context.value or getattr(library, name)(context, *arguments) != 1:
             library.ERR_clear_error()  # Python's ssl module reads the same queue.
             raise Failed(f"OpenSSL's {name} has failed")
 

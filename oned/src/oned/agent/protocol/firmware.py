@@ -51,9 +51,9 @@ class SavedFirmware(NamedTuple):
         """Read the file's text, or raise ``ValueError``."""
         try:
             fields = json.loads(text[:LENGTH_MAX])
-            saved = SavedFirmware(*(fields[name] for name in SavedFirmware._fields))
+            values = [fields[name] for name in SavedFirmware._fields]
         except (LookupError, TypeError, RecursionError) as error:
             raise ValueError("it lacks a field") from error
-        if not all(isinstance(value, str) and value.isprintable() for value in saved):
+        if not all(isinstance(value, str) and value.isprintable() for value in values):
             raise ValueError("a field is no text")
-        return saved
+        return SavedFirmware(*values)
