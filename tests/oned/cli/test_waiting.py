@@ -1,36 +1,64 @@
 """Which commands take ``--wait``, and how they deal with failures and outages."""
 
+from importlib import import_module
 from itertools import repeat
 from types import SimpleNamespace
 
 import pytest
+from lxml import etree
 
 from oned.cli import programs
 from oned.cli.declare import vm_methods
-from oned.cli.programs.onevm import PROGRAM
+from oned.cli.toolkit import job_runs
 from tests.oned.resources.support.decisions import METHODS
 
 WITHOUT_OPERATION = {
     *("chmod", "chown", "lock", "unlock", "rename", "update", "save", "disksnapshotrename"),
     *("schedadd", "schedupdate", "scheddelete", "vmgroupadd", "vmgroupdel"),
-    *("attachsg", "detachsg", "backupcancel"),
+    "priority",
 }
-GUEST_COMMANDS = {"exec", "retryexec", "cancelexec"}
+HANDWRITTEN = {
+    "vm": {"exec": "exec", "retryexec": "exec-retry", "save": "save"},
+    "vrouter": {"instantiate": "instantiate"},
+    "template": {"instantiate": "instantiate"},
+    "backupjob": {},
+}
+"""By method, the commands that wait, and are not built from declarations."""
 
 
-def test_every_method_that_changes_a_vm_is_classified_and_its_command_waits():
+@pytest.mark.parametrize("noun", HANDWRITTEN)
+def test_every_method_that_starts_an_operation_has_commands_that_wait(noun):
+    prefix = f"one.{noun}."
     writes = {
-        name for name in METHODS.names() if name.startswith("one.vm.") and METHODS.get(name).writes
+        name for name in METHODS.names() if name.startswith(prefix) and METHODS.get(name).writes
     }
-    others = {name.removeprefix("one.vm.") for name in writes - vm_methods.METHODS}
-    assert others == WITHOUT_OPERATION | GUEST_COMMANDS
-    commands = programs.load("onevm").commands
-    waiting = {
-        f"one.vm.{command.method or command.name}"
-        for command in PROGRAM.commands
-        if any("--wait" in option.opts for option in commands[command.name].params)
-    }
-    assert waiting == writes & vm_methods.METHODS
+    others = {name.removeprefix(prefix) for name in writes - vm_methods.METHODS}
+    immediate = {"cancelexec"} if noun == "vm" else {"allocate", "clone", "delete"}
+    assert others <= {*WITHOUT_OPERATION, *immediate, *HANDWRITTEN[noun]}
+    declared = import_module(f"oned.cli.programs.one{noun}").PROGRAM.commands
+    methods = {command.name: f"{prefix}{command.method or command.name}" for command in declared}
+    waiting = {name: method for name, method in methods.items() if method in vm_methods.METHODS}
+    waiting |= {name: prefix + verb for verb, name in HANDWRITTEN[noun].items()}
+    assert writes & vm_methods.METHODS <= set(waiting.values())
+    commands = programs.load(f"one{noun}").commands
+    for name in waiting:
+        assert any("--wait" in option.opts for option in commands[name].params), name
+
+
+@pytest.mark.parametrize(
+    ("listed", "status"),
+    [
+        ("OUTDATED", "open"),
+        ("BACKING_UP", "open"),
+        ("UPDATED", "done"),
+        ("ERROR", "failed"),
+        ("NO", "failed"),
+    ],
+)
+def test_a_job_is_done_when_its_remaining_vms_are_backed_up(listed, status):
+    members = "<TEMPLATE><BACKUP_VMS>1,3</BACKUP_VMS></TEMPLATE>"
+    job = etree.fromstring(f"<JOB>{members}<{listed}_VMS><ID>1</ID></{listed}_VMS></JOB>")
+    assert job_runs.outcome(job, frozenset({1, 2}))[0] == status
 
 
 @pytest.fixture

@@ -280,3 +280,13 @@ def test_a_vm_repeats_rules_for_address_ranges_only_up_to_a_limit(zone, monkeypa
     assert zone.shown("TEMPLATE/SECURITY_GROUP_RULE/RANGE") == ["1", "1", "2", "2"]
     monkeypatch.setattr(vm_rules, "REPEATED_MAX", 1000)
     assert zone.shown("TEMPLATE/SECURITY_GROUP_RULE/RANGE") == ["1", "1", "2"]
+
+
+def test_the_outcome_of_a_change_of_groups_is_open_until_the_host_confirms_it(zone):
+    zone.start(NIC)
+    zone.confirm()
+    for method in ("vm.detachsg", "vm.attachsg"):
+        zone.alice(method, 0, 0, WEB)
+        assert "open" in zone.alice("vm.outcome", 0, f"one.{method}", 0)
+        zone.confirm()
+        assert "done" in zone.alice("vm.outcome", 0, f"one.{method}", 0)

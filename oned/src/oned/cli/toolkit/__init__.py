@@ -11,7 +11,7 @@ connection  the options that choose the server and the user
 session     calls the API, and resolves names to IDs
 outages     retries calls during a failover
 retry       retries them on the zone's other servers too
-waiting     waits for operations on VMs, with ``wait_options`` and ``status_line``
+waiting     waits for operations on VMs, with ``wait_options``, ``job_runs`` and ``status_line``
 zones       connects to another zone of the federation
 own_zone    connects to the zone of this machine's server
 tunnel      connects to a VM through the API's WebSocket tunnel

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 from lxml.etree import _Element
@@ -20,6 +20,7 @@ from oned.cli.command import EXIT_ERROR
 from oned.cli.declare import vm_methods
 from oned.cli.declare.values import number
 from oned.cli.terminal import echo
+from oned.cli.toolkit import job_runs
 from oned.cli.toolkit.outages import POLL_SECONDS
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.retry import Servers
@@ -36,18 +37,40 @@ return there. That host may be down, which does not make the move a failure."""
 
 @dataclass
 class _Request:
-    """A call of ``method`` on a VM, whose log was then at ``position``: -1 for a new VM.
+    """A call of ``method`` on the VM or backup job ``oid``.
 
+    ``position`` is where the VM's log then was, or -1 for a new VM. ``queued`` has the job's VMs.
     ``progress`` is the last text shown, ``output`` the hosts' last part of it, and ``done_at`` the
     time when success was first seen.
     """
 
-    vm: int
+    oid: int
     method: str
     position: int = -1
     progress: str = ""
     output: str = ""
     done_at: float | None = None
+    queued: frozenset[int] = frozenset()
+
+    @property
+    def is_on_job(self) -> bool:
+        return self.method in vm_methods.ON_JOB
+
+    @property
+    def subject(self) -> str:
+        """The VM or job as messages name it, such as "VM 7"."""
+        return f"{'Backup job' if self.is_on_job else 'VM'} {self.oid}"
+
+
+class _Poll(NamedTuple):
+    """A request's status, as in ``one.vm.outcome``, and a text that describes it.
+
+    ``is_cleaning`` is True while the VM's former host cleans up.
+    """
+
+    status: str
+    text: str
+    is_cleaning: bool = False
 
 
 def run(
@@ -93,11 +116,16 @@ class _WaitingSession(Session):
         return Servers(self._plain.within(_ANSWER_SECONDS), self._line.show)
 
     def call(self, method: str, *parameters: str | int | bool) -> Any:
-        """Call an API method, return its result, and remember the VMs that it acts on."""
+        """Call an API method, return its result, and remember the VMs or job that it acts on."""
         if method not in vm_methods.METHODS:
             return self._plain.call(method, *parameters)
         _ = self._servers  # Fetch them now: a failover may follow the call.
         oid = parameters[1 if method == "one.vm.action" else 0]
+        if method in vm_methods.ON_JOB:
+            queued = job_runs.queued_by(method, self._read("one.backupjob.info", oid))
+            answer = self._plain.call(method, *parameters)
+            self._requests.append(_Request(int(oid), method, queued=queued))
+            return answer
         vms = [int(oid)] if method in vm_methods.ON_VM else []
         if method in vm_methods.ON_ROUTER:
             vms = self._router_vms(int(oid))
@@ -124,7 +152,7 @@ class _WaitingSession(Session):
         pending = self._requests
         try:
             while pending := [request for request in pending if self._is_pending(request)]:
-                self._line.show("; ".join(f"VM {left.vm}: {left.progress}" for left in pending))
+                self._line.show("; ".join(f"{left.subject}: {left.progress}" for left in pending))
                 time.sleep(pause)
                 pause = min(2 * pause, POLL_SECONDS)
         except KeyboardInterrupt:
@@ -136,10 +164,8 @@ class _WaitingSession(Session):
     def _is_pending(self, request: _Request) -> bool:
         """Poll one operation. Return True to keep waiting; otherwise print how it ended."""
         try:
-            outcome = self._outcome(request)
-            status, state, message = map(outcome.findtext, ("STATUS", "STATE", "MESSAGE"))
-            if status == "open":
-                self._update_progress(request, state, message)
+            poll = self._poll_job if request.is_on_job else self._poll_vm
+            status, text, is_cleaning = poll(request)
         except ClientError as error:
             self._fail(request, f"outcome unknown: {error}")
             return False
@@ -151,25 +177,45 @@ class _WaitingSession(Session):
             late = f"not finished after {self._seconds} s{idle}, and continues"
             self._fail(request, f"{late}: {request.progress}")
         elif status == "failed":
-            self._fail(request, f"failed, now {state}: {message}")
+            self._fail(request, f"failed, {text}")
         elif status == "none" and request.progress:
             self._fail(request, "outcome unknown: the log no longer has the operation")
         else:
             request.done_at = request.done_at or now
-            is_cleaning = status == "done" and number(outcome, "CLEANING")
             if is_cleaning and now < min(request.done_at + _CLEANUP_SECONDS, self._deadline):
                 request.progress = "its former host is cleaning up"
                 return True
-            self._say(request, f"done, now {state}")
+            self._say(request, f"done, {text}")
         return False
 
-    def _update_progress(self, request: _Request, *facts: str | None) -> None:
-        """Set the progress to ``facts`` and the hosts' latest output. Print it the first time.
+    def _poll_vm(self, request: _Request) -> _Poll:
+        """Fetch the status of a request on a VM, and update its progress while it is open."""
+        outcome = self._outcome(request)
+        status, state, message = (
+            outcome.findtext(tag, "") for tag in ("STATUS", "STATE", "MESSAGE")
+        )
+        if status == "open":
+            outputs = self._read("one.vm.operations", request.oid).iterfind(
+                "OPERATION/ORDER/OUTPUT"
+            )
+            output = ", ".join(element.text for element in outputs if element.text)
+            self._update_progress(request, output, state, message)
+        text = f"now {state}: {message}" if status == "failed" else f"now {state}"
+        return _Poll(status, text, status == "done" and bool(number(outcome, "CLEANING")))
+
+    def _poll_job(self, request: _Request) -> _Poll:
+        """Fetch the status of a backup job's run, and update its progress while it is open."""
+        job = self._read("one.backupjob.info", request.oid)
+        status, text = job_runs.outcome(job, request.queued)
+        if status == "open":
+            self._update_progress(request, text)
+        return _Poll(status, text)
+
+    def _update_progress(self, request: _Request, output: str, *facts: str) -> None:
+        """Set the progress to ``facts`` and the hosts' or job's ``output``. Print the first one.
 
         New output postpones the deadline, unless that is fixed.
         """
-        outputs = self._read("one.vm.operations", request.vm).iterfind("OPERATION/ORDER/OUTPUT")
-        output = ", ".join(element.text for element in outputs if element.text)
         if output and output != request.output and not self._is_fixed:
             self._deadline = time.monotonic() + self._seconds
         request.output = output or request.output
@@ -182,12 +228,13 @@ class _WaitingSession(Session):
     def _fail(self, request: _Request, text: str) -> None:
         """Print why an operation has not succeeded, and make ``wait`` return False."""
         self._has_failed = True
-        self._say(request, f"{text.rstrip('. ')}. See: onevm log {request.vm}")
+        command = "onebackupjob show" if request.is_on_job else "onevm log"
+        self._say(request, f"{text.rstrip('. ')}. See: {command} {request.oid}")
 
     def _say(self, request: _Request, text: str) -> None:
-        """Print a line about the request's VM, in place of the progress line."""
+        """Print a line about the request's VM or job, in place of the progress line."""
         self._line.close()
-        echo(f"VM {request.vm}: {text}", err=True)
+        echo(f"{request.subject}: {text}", err=True)
 
     def _position(self, vm: int) -> int:
         """Fetch the current position of a VM's log."""
@@ -195,7 +242,7 @@ class _WaitingSession(Session):
 
     def _outcome(self, request: _Request) -> _Element:
         """Fetch the answer of ``one.vm.outcome`` for a request."""
-        return self._read("one.vm.outcome", request.vm, request.method, request.position)
+        return self._read("one.vm.outcome", request.oid, request.method, request.position)
 
     def _has_started(self, request: _Request) -> bool:
         """Ask the zone whether the request has started an operation."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+import click
+
 from oned.cli.declare.parameters import Argument, Flag, Option
 from oned.cli.declare.program import CLUSTER
 from oned.cli.declare.values import number
@@ -112,6 +114,7 @@ def forceupdate(session: Session, typed: inputs.Words) -> None:
 
 
 @onehost.command("flush")
+@click.option("--wait", is_flag=True, expose_value=False, help="No effect: waiting is the default")
 @connected
 @inputs.takes(Argument(_HOSTS.name), _NO_WAIT._replace(description="Do not wait for the VMs"))
 def flush(session: Session, typed: inputs.Words) -> None:

@@ -17,6 +17,9 @@ LEVEL = Level.SHARED_FAULTS
 BACKUP = -1
 """The operation ID of a whole backup, from the queue until its data is stored."""
 
+FIREWALL = "firewall"
+"""The kind of event for a change of security groups. Only its start is logged."""
+
 
 class Stage(StrEnum):
     """What has happened to an operation."""

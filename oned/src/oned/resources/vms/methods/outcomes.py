@@ -20,9 +20,10 @@ from oned.model.pools import xml
 from oned.model.tables import series
 from oned.model.vm_states import State
 from oned.resources.vms.backups.rows import BACKUPS
-from oned.resources.vms.history.events import BACKUP, LEVEL, Event, Stage
+from oned.resources.vms.history.events import BACKUP, FIREWALL, LEVEL, Event, Stage
 from oned.resources.vms.lifecycle import Role, Run, store
 from oned.resources.vms.lifecycle.run import RETIRE
+from oned.resources.vms.methods import security_methods
 from oned.resources.vms.model import Vm
 
 _PLACING = (
@@ -65,7 +66,10 @@ def register(registry: Registry) -> None:
 
 
 def _outcome(call: Call, oid: int, method: str, position: int) -> str:
-    """Handle ``one.vm.outcome``. CLEANING is 1 while a former host deletes its copy of the VM."""
+    """Return XML with the log's position, the VM's state, and the outcome of a call of ``method``.
+
+    CLEANING is 1 while a former host deletes its copy of the VM.
+    """
     run = store.load(Draft(call), call.load_authorized(Vm, oid, Right.USE, lock=False))
     outcome = _of_call(run, method, position) if method else _Outcome("none")
     end = series.LOG.last_number(call.reader, oid) + 1
@@ -113,6 +117,8 @@ def _of_operation(run: Run, start: Event, log: list[_Logged]) -> _Outcome:
     """Return the outcome of the operation that began with ``start``, from the later events."""
     if start.kind == RETIRE:
         return _of_cleanup(run)
+    if start.kind == FIREWALL:
+        return _Outcome(*security_methods.filter_status(run.call, run.vm))
     errors = []
     for index, (event, message, new_errors) in enumerate(log):
         errors += new_errors

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
+from typing import Literal
 
 from oned.model.access.permissions import Right
 from oned.model.calls import wording
@@ -28,6 +29,7 @@ from oned.resources.secgroups.model import (
 )
 from oned.resources.vms import lifecycle
 from oned.resources.vms.history import transitions
+from oned.resources.vms.history.events import FIREWALL, Event, Stage
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import closed_nics, security
@@ -135,28 +137,33 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
         devices.update_nic(draft.update(vm), nic_id, items)
         done = "attached to" if attaches else "detached from"
         line = f"security group {group_id} {done} NIC {nic_id} by {call.caller.uname}"
-        transitions.log(draft, vm, "I", line)
+        transitions.log(draft, vm, "I", line, Event(0, FIREWALL, Stage.STARTED).requested_by(call))
     return oid
 
 
 def _firewall(call: Call, oid: int) -> str:
     """Handle ``one.vm.firewall``: return each NIC's filters and their status as XML."""
     vm = call.load_authorized(Vm, oid, Right.USE, lock=False)
-    status = _status(call, vm)
+    _, status = filter_status(call, vm)
     return f"<FIREWALL>{''.join(_nic(it, status) for it in vm.spec.vectors('NIC'))}</FIREWALL>"
 
 
-def _status(call: Call, vm: Vm) -> str:
-    """Return a text that says whether the VM's host enforces its filters, such as "in force"."""
+def filter_status(call: Call, vm: Vm) -> tuple[Literal["open", "done", "failed"], str]:
+    """Return how far the VM's host is with loading its filters, and a text such as "in force".
+
+    The status stays "open" after an error on the host, because loading is retried.
+    """
     row = PORTS.get(call.reader, vm.oid, vm.record.hid) if vm.record else None
     if row is None:
-        return "not deployed"
+        return "done", "not deployed"
     if error := ERRORS.get(call.reader, row.host_id):
         # The text may quote the rules of other tenants.
-        return f"error: {error.message if call.caller.is_admin else 'ask an administrator'}"
+        return "open", f"error: {error.message if call.caller.is_admin else 'ask an administrator'}"
     if row.is_confirmed == WITHHELD:
-        return f"error: closed, because {closed_nics.REASON}"
-    return "in force" if enforcement.is_current(call, row) else "outdated: waiting for the host"
+        return "failed", f"error: closed, because {closed_nics.REASON}"
+    if enforcement.is_current(call, row):
+        return "done", "in force"
+    return "open", "outdated: waiting for the host"
 
 
 def _nic(nic: Mapping[str, str], status: str) -> str:
