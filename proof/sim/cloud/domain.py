@@ -56,6 +56,7 @@ class Domain:
         self.mirrors: dict[str, Mirror] = {}
         self.commands: list[dict[str, Any]] = []
         self.has_locks = False
+        self.awaits_boot = False
         self.is_frozen = False
         self.backup: object = None
         self.has_backed_up = False

@@ -266,10 +266,12 @@ class Hypervisor:
             self.require_unlocked(domain.disks.values())
             domain.has_locks = True
 
-    def start(self, xml: str) -> None:
-        self.add(domain := Domain(xml, self.files))
-        self.observer.started(self, domain)
-        self.run_guest(domain)
+    def start(self, xml: str, *, paused: bool = False) -> None:
+        self.add(domain := Domain(xml, self.files), "paused (user)" if paused else "")
+        domain.awaits_boot = paused
+        if not paused:
+            self.observer.started(self, domain)
+            self.run_guest(domain)
 
     def signal(self, uuid: str, signal: Signal) -> None:
         domain = self.domain(uuid)
@@ -292,6 +294,9 @@ class Hypervisor:
         self._take_locks(domain)
         del self.halted[uuid]
         self.halts_and_resumes += 1
+        if domain.awaits_boot:
+            domain.awaits_boot = False
+            self.observer.started(self, domain)
         self.run_guest(domain)
 
     def stop(self, domain: Domain) -> None:

@@ -198,9 +198,16 @@ class SimSystem:
     async def domains_version(self) -> int | None:
         return len(self.host.events) + self.host.halts_and_resumes
 
-    async def start_domain(self, xml: str, lock: Lock, *, validate: bool = False) -> None:  # noqa: ARG002
+    async def start_domain(
+        self,
+        xml: str,
+        lock: Lock,
+        *,
+        validate: bool = False,  # noqa: ARG002
+        paused: bool = False,
+    ) -> None:
         seconds = self.host.health.start_seconds
-        await self.virsh("start", seconds, lambda: self.host.start(xml), lock)
+        await self.virsh("start", seconds, lambda: self.host.start(xml, paused=paused), lock)
 
     async def signal_domain(self, uuid: str, signal: Signal, lock: Lock) -> None:
         await self.virsh(signal, COMMAND_SECONDS, lambda: self.host.signal(uuid, signal), lock)

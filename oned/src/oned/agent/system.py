@@ -183,7 +183,9 @@ class System(Protocol):
         Reading it is cheaper than listing the domains.
         """
 
-    async def start_domain(self, xml: str, lock: Lock, *, validate: bool = False) -> None:
+    async def start_domain(
+        self, xml: str, lock: Lock, *, validate: bool = False, paused: bool = False
+    ) -> None:
         """Start a transient domain. With ``validate``, the XML must match libvirt's schema."""
 
     async def signal_domain(self, uuid: str, signal: Signal, lock: Lock) -> None:

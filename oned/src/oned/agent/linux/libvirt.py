@@ -102,13 +102,17 @@ async def domain_types() -> set[str]:
     return {domain.attrib["type"] for domain in offered}
 
 
-async def start_domain(xml: str, lock: Lock, *, validate: bool = False) -> None:
+async def start_domain(
+    xml: str, lock: Lock, *, validate: bool = False, paused: bool = False
+) -> None:
     """Start a transient domain. With ``validate``, the XML must match libvirt's schema.
 
     There is no timeout, because virsh has to keep the VM's lock while libvirt may still start the
     domain.
     """
     options = ["--validate"] if validate else []
+    if paused:
+        options.append("--paused")
     await change("create", "/proc/self/fd/0", *options, text=xml, lock=lock, outlives_agent=True)
 
 
