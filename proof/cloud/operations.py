@@ -204,7 +204,10 @@ OWN_TESTS = {
         ("stop", "undeploy", "deploy-stopped", "deploy-undeployed"), "tests/cloud/test_undeploy.py"
     ),
     **dict.fromkeys(("resize", "updateconf", "nic-update"), "tests/cloud/test_reconfiguration.py"),
-    **dict.fromkeys(("live-migrate", "migrate"), "tests/cloud/test_migration.py"),
+    **dict.fromkeys(
+        ("live-migrate", "migrate", "poweroff-saved", "undeploy-saved"),
+        "tests/cloud/test_migration.py",
+    ),
     **dict.fromkeys(
         ("disk-attach", "disk-detach", "nic-attach", "nic-detach"),
         "tests/cloud/test_guest_hotplug.py",

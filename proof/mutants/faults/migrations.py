@@ -56,11 +56,23 @@ MUTANTS = (
         (
             Edit(
                 f"{OPERATIONS}.migrate",
-                '!= "done":\n            return FAIL',
-                '== "":\n            return FAIL',
+                '!= "done":\n            if not is_current',
+                '== "":\n            if not is_current',
             ),
         ),
         runs="migrate-failed-copy",
+    ),
+    Mutant(
+        "source-keeps-its-epoch",
+        "After a failed start on the target, the source can use shared storage again.",
+        (Edit(f"{OPERATIONS}.migrate", "loading.renew_home(run)", "pass"),),
+        runs="migrate-failed-load:shared",
+    ),
+    Mutant(
+        "guest-boots-before-the-handover",
+        "A guest writes nothing on its target while it may still return to its source.",
+        (Edit("oned.resources.vms.steps.loading", '"is_paused": True', '"is_paused": False'),),
+        runs="migrate-poweroff",
     ),
     Mutant(
         "source-not-awaited",

@@ -18,7 +18,13 @@ MUTANTS = (
     Mutant(
         "stored-copy-deleted-before-it-is-fetched",
         "The storage host keeps a VM's files until its new host has them.",
-        (Edit(f"{OPERATIONS}.redeploy", _FAILS, _GOES_ON),),
+        (
+            Edit(
+                f"{OPERATIONS}.redeploy",
+                "return FAIL\n        return self._arrive",
+                "pass\n        return self._arrive",
+            ),
+        ),
         runs="undeployed-failed-copy",
     ),
     Mutant(

@@ -138,6 +138,12 @@ def _former_holder(world: CloudWorld, host: Hypervisor) -> None:
         world.outside.call_later(1, host.release_locks, command)
 
 
+def _refuses_arrivals(world: CloudWorld, host: Hypervisor) -> None:
+    """Let every start fail on the hosts that the first VM is not on."""
+    home = world.judge.tables.vms[0].xml.findtext("HISTORY_RECORDS/HISTORY/HOSTNAME")
+    host.health.starts_fail = host.name != home
+
+
 def _hang(world: CloudWorld, host: Hypervisor) -> None:
     for connection in world.driver.to(host):
         connection.fall_silent()
@@ -203,6 +209,7 @@ OF_HOSTS: dict[str, HostFault] = {
     "lost-messages": _route("loss", 0.3),
 }
 IN_SCRIPTS = OF_HOSTS | {
+    "failing-arrivals": _refuses_arrivals,
     "guest-pauses": _guest_pauses,
     "slow-lvm": _health("lvm_seconds", 0.3),
     "former-holder": _former_holder,

@@ -116,7 +116,12 @@ class Judge(Observer):
     def excuse(self, order: Order) -> None:
         """Its host has really failed, so it may end in its failure state."""
         if vm := self.vm_of(order):
-            self.requests[vm.name].excused.update(FAILURE_STATES.get(order["work"]["action"], ()))
+            states = FAILURE_STATES.get(order["work"]["action"], ())
+            if order["work"].get("verb") == "load" or order["work"].get("is_paused"):
+                # The guest has not run on that host, so the VM must end as it began.
+                is_resume = self.tables.step_of(vm).kind == "deploy-stopped"
+                states = ("STOPPED",) if is_resume else ()
+            self.requests[vm.name].excused.update(states)
             self.requests[vm.name].is_reboot_due = False
             self.requests[vm.name].may_abort = True
             if self.tables.step_of(vm).name == "replug":

@@ -164,6 +164,7 @@ _OPERATIONS = {
     "pci-detach": "Detach PCI device",
     "poweroff": "Power off",
     "poweroff-hard": "Force off",
+    "poweroff-saved": "Discard saved memory",
     "reboot-hard": "Reset",
     "resched": "Move to another host",
     "resume": "Start",
@@ -172,6 +173,7 @@ _OPERATIONS = {
     "snapshot-revert": "Revert to system snapshot",
     "terminate-hard": "Force terminate",
     "undeploy-hard": "Force undeploy",
+    "undeploy-saved": "Discard saved memory",
     "unresched": "Keep on its host",
     "updateconf": "Change settings",
 }

@@ -10,5 +10,6 @@ ON_CEPH = (
     *("disk-snapshot-create", "disk-snapshot-revert", "disk-snapshot-delete"),
     *("undeploy", "undeployed-resume", "undeployed-terminate", "stopped-deploy"),
     *("backup", "backup-increment", "backup-restored"),
+    *("migrate-failed-load", "migrate-load-interrupted", "stopped-failed-load"),
     *("fence", "fence-migration-source"),
 )

@@ -31,6 +31,7 @@ ON_LVM = {
         "backup-restored-as-new",
         *("image-import", "image-create", "image-clone", "image-delete", "image-flatten"),
         *("disk-snapshot-create", "disk-snapshot-revert", "disk-snapshot-delete"),
+        *("migrate-failed-load", "migrate-load-interrupted", "stopped-failed-load"),
         *("live-migrate-probed", "migrate", "fence", "disk-saveas-interrupted"),
     ),
 }

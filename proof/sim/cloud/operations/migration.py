@@ -40,9 +40,6 @@ VERBS = {
     "resched": Verb(needs_admin=True),
     "unresched": Verb(needs_admin=True),
 }
-FAILURE_STATES = {
-    "receive": tuple(f"PROLOG_MIGRATE{it}_FAILURE" for it in ("", "_POWEROFF", "_SUSPEND"))
-}
 CASES = {
     "live-migrate": Case("create", "live-migrate", _ALL),
     "live-migrate-disks": Case("create", "live-migrate-disks", ("guest-crashes",)),
@@ -65,8 +62,15 @@ CASES = {
     "migrate-disks": Case("create suspend", "migrate-disks"),
     "migrate-interrupted": Case("create", "migrate @save 0.1s recover-failure @inspect"),
     "migrate-failed-copy": Case(
-        "create poweroff-hard failing-copies migrate heal", "terminate", storages=(LOCAL,)
+        "create poweroff-hard failing-copies", "migrate", storages=(LOCAL,)
     ),
+    "migrate-failed-copy-running": Case(
+        "create failing-copies", "migrate-poweroff @copy", storages=(LOCAL,)
+    ),
+    "migrate-failed-load": Case("create failing-arrivals", "migrate @load", _ENDS),
+    "migrate-failed-boot": Case("create failing-arrivals", "migrate-poweroff @load", _ENDS),
+    "migrate-load-interrupted": Case("create", "migrate @load 0.1s recover-failure", _ENDS),
+    "migrate-disks-interrupted": Case("create", "migrate-disks @load 0.1s recover-failure @unload"),
     "resched": Case("create poweroff-hard", "resched 0.5s", storages=(LOCAL,)),
     "unresched": Case("create", "unresched", storages=(LOCAL,)),
 }

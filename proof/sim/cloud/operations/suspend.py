@@ -17,5 +17,6 @@ CASES = {
     "suspend-fails": Case("create failing-copies", "suspend @inspect"),
     "restore": Case("create suspend", "resume", ("guest-crashes",)),
     "restore-interrupted": Case("create suspend", "resume recover-failure @inspect"),
+    "discard-suspended": Case("create suspend", "poweroff-hard"),
     "terminate-suspended": Case("create suspend", "terminate"),
 }

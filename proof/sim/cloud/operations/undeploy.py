@@ -31,6 +31,11 @@ CASES = {
     "stop-interrupted": _local("create suspend", "stop @store 0.1s recover-failure @inspect"),
     "stopped-deploy": Case("create stop", "deploy-elsewhere", _LINK),
     "stopped-deploy-interrupted": _local("create stop", "resume @start recover-failure @inspect"),
+    "stopped-failed-load": Case("create stop failing-arrivals", "deploy-elsewhere @load"),
+    "stopped-failed-start": _local(
+        "create stop", "resume @start guest-stops failing-starts 1s heal recover-retry @adopt"
+    ),
+    "stopped-discard": Case("create stop", "undeploy-hard"),
     "stopped-recreate": _local("create stop", "recover-recreate"),
     "undeploy": Case("create", "undeploy", _LINK),
     "undeploy-then-hard": _local("create", "undeploy @shutdown undeploy-hard"),

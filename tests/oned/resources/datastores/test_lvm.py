@@ -122,11 +122,11 @@ def test_only_a_thin_disk_that_keeps_them_gets_snapshots(zone):
     assert not fsck.check(zone)
 
 
-def test_a_cold_migration_deactivates_before_the_target_adopts(zone):
+def test_a_cold_migration_deactivates_before_the_target_loads(zone):
     vm = deploy(zone, "DISK=[IMAGE=thin]")
     zone(ONEADMIN, "one.vm.migrate", vm.oid, 1, False, False, -1, 0)
     actions = [it["action"] for it in carry_out(zone)]
-    assert actions[:5] == ["receive", "checkpoint", "deactivate", "receive", "adopt"]
+    assert actions[:5] == ["receive", "checkpoint", "deactivate", "receive", "checkpoint"]
 
 
 def test_persistence_is_decided_when_a_volume_is_created(zone):

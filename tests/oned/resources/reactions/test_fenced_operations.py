@@ -75,7 +75,7 @@ def test_a_stopped_guest_boots_if_its_host_dies_after_using_the_checkpoint(zone)
     zone.call("vm.action", "stop", 0)
     zone.run()
     zone.call("vm.deploy", 0, A, False, -1, "")
-    for name in ("fetch@a", "adopt@a"):
+    for name in ("fetch@a", "checkpoint@a"):
         zone.answer(name)
     zone.declare()
     zone.evacuate()

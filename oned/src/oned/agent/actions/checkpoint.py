@@ -12,13 +12,14 @@ from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.checkpoints import CHECKPOINTS
 from oned.agent.guests import machines, tpm
+from oned.agent.migration import target
 from oned.agent.protocol import CHECKPOINT, Machine, Result
 from oned.agent.protocol.guests import Checkpoint
 from oned.agent.storage import disks, vm_files
 
 
 async def run(attempt: Attempt, work: Checkpoint) -> Result:
-    """Save or restore a guest, or clean up after an interruption, as ``work["verb"]`` says.
+    """Save, load, restore or discard a guest, or clean up after an interruption, by ``verb``.
 
     The clean-up resumes a domain that exists, and otherwise keeps only a complete checkpoint.
     ``saved`` in the result's details says whether the VM now has a checkpoint.
@@ -29,8 +30,15 @@ async def run(attempt: Attempt, work: Checkpoint) -> Result:
     system = attempt.system
     machine = work["machine"]
     store = storage.of(attempt, machine)
-    await (store.activate() if work["verb"] == "restore" else store.require())
+    await (store.activate() if work["verb"] in ("load", "restore") else store.require())
     path = store.path(CHECKPOINT)
+    if work["verb"] == "load":
+        return await _load(attempt, work, path)
+    if work["verb"] == "discard":
+        result = await machines.destroy(attempt, {"action": "destroy", "machine": machine})
+        await disks.delete(attempt, path)
+        return result
+    await target.end_arrival(attempt, machine)
     is_running = await machines.is_running(system, machine)
     if work["verb"] == "save" and is_running:
         await _save(attempt, machine, path)
@@ -44,6 +52,19 @@ async def run(attempt: Attempt, work: Checkpoint) -> Result:
     if work["verb"] == "save" and not is_saved:
         raise Failed(f"{machine['domain']} stopped before its memory was saved")
     return {"outcome": "done", "running": False, "details": {"saved": is_saved}}
+
+
+async def _load(attempt: Attempt, work: Checkpoint, path: str) -> Result:
+    """Adapt the checkpoint at ``path`` to this host, start its domain paused, and set up its NICs.
+
+    The guest does not run, so this checkpoint and any copy of it stay valid.
+    """
+    machine = work["machine"]
+    if not await machines.is_running(attempt.system, machine):
+        await target.adapt_checkpoint(attempt, path, work["former_directory"], work["port"])
+        await _restore(attempt, machine, path)
+    await network.after(attempt, machine.get("nics", ()))
+    return {"outcome": "done"}
 
 
 async def _save(attempt: Attempt, machine: Machine, path: str) -> None:

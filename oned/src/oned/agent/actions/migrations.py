@@ -9,6 +9,7 @@ from oned.agent import storage
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.compatibility import COMPATIBILITY
 from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.guests import halts, machines
 from oned.agent.migration import target
@@ -16,8 +17,25 @@ from oned.agent.migration.handover import Handover
 from oned.agent.migration.mirrors import DiskMove
 from oned.agent.migration.source import DomainMove
 from oned.agent.protocol import HALTED, Result, Work, layer_names
-from oned.agent.protocol.migration import Send, Vacate
+from oned.agent.protocol.migration import Receive, Send, Vacate
 from oned.agent.storage import disks
+
+
+async def _receive(attempt: Attempt, work: Receive) -> Result:
+    """Prepare this host for a VM. Raise ``Failed`` if libvirt rejects the order's ``candidate``.
+
+    If there is no verdict, the result only has a warning.
+    """
+    if candidate := work.get("candidate"):
+        libvirt = attempt.system.facet(COMPATIBILITY)
+        try:
+            objection = await libvirt.objection(work["machine"]["uuid"], candidate)
+        except (Failed, Unavailable) as error:
+            await attempt.warn(f"Could not check whether the target can run the guest: {error}")
+        else:
+            if objection:
+                raise Failed(f"The target cannot run this guest, so it was not moved: {objection}")
+    return await target.receive(attempt, work)
 
 
 async def send(attempt: Attempt, work: Send) -> Result:
@@ -75,7 +93,7 @@ def _mounts(work: Work) -> list[str]:
 
 
 ACTIONS = {
-    "receive": Action(target.receive, _mounts),
+    "receive": Action(_receive, _mounts),
     "send": Action(send, _mounts),
     "recall": Action(send, _mounts),
     "probe": Action(target.probe),

@@ -98,7 +98,10 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
         async with tpm.started(attempt, machine):
             await note_issued(attempt)
             await system.start_domain(
-                work["xml"], attempt.lock, validate=work.get("validate", False)
+                work["xml"],
+                attempt.lock,
+                validate=work.get("validate", False),
+                paused=work.get("is_paused", False),
             )
     except Failed:
         await network.clean(attempt, nics)

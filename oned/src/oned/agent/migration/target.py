@@ -84,17 +84,31 @@ async def adopt(attempt: Attempt, work: Adopt) -> Result:
             await system.resume_domain(machine["uuid"], state)
             # The source has not resumed the guest, so it may have been paused for long.
             await system.facet(CHECKPOINTS).set_clock(machine["uuid"])
-    elif work["port"] or former != machine["directory"]:
-        if await system.exists(path := store.path(CHECKPOINT)):
-            await attempt.check()
-            libvirt = system.facet(MIGRATIONS)
-            await libvirt.relocate_checkpoint(path, former, work["port"], attempt.lock)
-            await system.sync(path)
-    for name in await system.names(machine["directory"]):
-        if name.startswith(INCOMING):
-            await system.remove(store.path(name))
-            await system.sync(machine["directory"])
+    else:
+        await adapt_checkpoint(attempt, store.path(CHECKPOINT), former, work["port"])
+    await end_arrival(attempt, machine)
     return {"outcome": "done"}
+
+
+async def adapt_checkpoint(attempt: Attempt, path: str, former: str, port: int) -> None:
+    """Update the paths from the directory ``former``, and any new ``port``, in saved memory.
+
+    Nothing is done if neither has changed, or there is no file at ``path``.
+    """
+    system = attempt.system
+    if (port or former != dirname(path)) and await system.exists(path):
+        await attempt.check()
+        await system.facet(MIGRATIONS).relocate_checkpoint(path, former, port, attempt.lock)
+        await system.sync(path)
+
+
+async def end_arrival(attempt: Attempt, machine: Machine) -> None:
+    """Remove the markers of incoming migrations, so that ``discard`` spares the VM's directory."""
+    directory = machine["directory"]
+    for name in await attempt.system.names(directory):
+        if name.startswith(INCOMING):
+            await attempt.system.remove(f"{directory}/{name}")
+            await attempt.system.sync(directory)
 
 
 async def probe(attempt: Attempt, work: Arrival) -> Result:

@@ -212,6 +212,7 @@ class _BootOptions(TpmKeys, total=False):
     initial_tpm: str
     uefi_variables: InitialVariables
     validate: bool
+    is_paused: bool
     pci_devices: dict[str, list[str]]
 
 

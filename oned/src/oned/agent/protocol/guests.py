@@ -6,7 +6,7 @@ from typing import Literal, TypedDict
 
 from oned.agent.protocol import CommandStatus, Machine
 
-CheckpointVerb = Literal["save", "restore", "inspect"]
+CheckpointVerb = Literal["save", "restore", "inspect", "load", "discard"]
 
 OUTPUT_BYTES = 32 * 1024
 """The limit for each of a command's stdout and stderr, which are stored in the VM."""
@@ -52,11 +52,19 @@ class Resize(TypedDict):
     plugs_memory: bool
 
 
-class Checkpoint(TypedDict):
+class _CheckpointOptions(TypedDict, total=False):
+    former_directory: str
+    port: int
+
+
+class Checkpoint(_CheckpointOptions):
     """Save a guest's memory to a checkpoint, or restore the guest from it.
 
     ``inspect`` only completes an interrupted save or restore. In the result's details, ``saved``
     says whether the VM has a checkpoint.
+
+    ``load`` adapts a checkpoint from ``former_directory`` to this host and the console's ``port``
+    (0 if unchanged), starts the domain paused, and keeps the checkpoint. ``discard`` deletes both.
     """
 
     action: Literal["checkpoint"]

@@ -7,7 +7,19 @@ from typing import Literal, TypedDict
 from oned.agent.protocol import Disk, Location, Machine
 
 
+class Candidate(TypedDict, total=False):
+    """A domain that the target must be able to run.
+
+    It will boot from ``xml``. Or it runs on ``host``, or is saved there in the file ``checkpoint``.
+    """
+
+    xml: str
+    host: str
+    checkpoint: str
+
+
 class _ReceiveOptions(TypedDict, total=False):
+    candidate: Candidate
     state_files: list[str]
     is_live: bool
 
@@ -21,6 +33,7 @@ class Receive(_ReceiveOptions):
         blanks: the disks to create without their data: links, and those that are mirrored later.
         state_files: further files to copy, if they exist. A running guest brings newer content.
         is_live: a running guest will arrive, and needs its TPM.
+        candidate: fail before any change if libvirt says that this domain cannot run here.
         is_patient: wait for a source that does not answer, instead of failing.
     """
 

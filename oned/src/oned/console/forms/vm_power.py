@@ -11,6 +11,7 @@ from typing import ClassVar
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.vm_base import VmForm
 from oned.resources.vms.methods import actions
+from oned.resources.vms.storage import stored_files
 
 _RETRY = 2
 _SHUTS_DOWN = "The guest is asked to shut down."
@@ -40,7 +41,10 @@ class _Action(VmForm):
     ACTION: ClassVar[str]
 
     def notes(self) -> list[str]:
-        """For a termination, return a note that lists the persistent disks, which are kept."""
+        """Return a note on saved memory that is lost, or on the disks that a termination keeps."""
+        is_forced = self.ACTION in ("poweroff-hard", "undeploy-hard")
+        if is_forced and stored_files.may_have_checkpoint(self.vm):
+            return ["The saved memory is discarded. At its next start, the guest boots."]
         disks = self.vm.spec.vectors("DISK") if self.ACTION.startswith("terminate") else ()
         kept = ", ".join(it["IMAGE"] for it in disks if it.get("PERSISTENT") == "YES")
         return [f"Persistent disks stay on the Images page: {kept}."] if kept else []

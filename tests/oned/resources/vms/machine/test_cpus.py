@@ -138,6 +138,14 @@ def test_a_guest_with_its_hosts_cpu_returns_until_it_boots_on_the_newer_host(zon
     migrate(zone, OLD, mode=POWEROFF)
 
 
+def test_a_vm_does_not_resume_on_a_host_that_has_lost_its_cpu(zone):
+    zone.deploy(WESTMERE, host=NEW)
+    act(zone, "poweroff")
+    zone.set("host", NEW, OLD_CPU)
+    with pytest.raises(Failure, match=LACK):
+        act(zone, "resume")
+
+
 def test_a_checkpoint_stays_away_from_older_hosts(zone):
     zone.deploy(WESTMERE, host=NEW)
     act(zone, "suspend")

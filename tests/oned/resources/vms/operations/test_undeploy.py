@@ -64,7 +64,8 @@ def test_a_vm_frees_its_host_and_returns_on_another(cloud, *, action, halt, stat
     cloud.admin("host.status", 0, 1)
     cloud.act("resume")
     cloud.schedule()
-    assert drain(cloud) == ["fetch node-1", "adopt node-1", f"{start} node-1", "delete store"]
+    arrival = "checkpoint" if start == "checkpoint" else "adopt"
+    assert drain(cloud) == ["fetch node-1", f"{arrival} node-1", f"{start} node-1", "delete store"]
     assert (cloud.vm().lifecycle_state, cloud.vm().current_history.seq) == (State.RUNNING, 1)
     assert (cloud.used("RUNNING_VMS"), cloud.host(1).share["CPU_USAGE"]) == (1, 50)
 

@@ -46,8 +46,8 @@ class Zone:
     def call(self, method, *arguments, caller=ONEADMIN):
         return self.known(caller, f"one.{method}", *arguments)
 
-    def deploy(self, host=0, datastore=0, cpu=1):
-        template = TemplateArgument.parse(f"CPU={cpu} MEMORY=64")
+    def deploy(self, host=0, datastore=0, cpu=1, extra=""):
+        template = TemplateArgument.parse(f"CPU={cpu} MEMORY=64 {extra}")
         vm = self.call("vm.allocate", template, True, caller=ALICE)
         self.call("vm.deploy", vm, host, False, datastore, "")
         self.run()
@@ -68,8 +68,14 @@ class Zone:
         """Let orders succeed, and list them."""
         return " ".join(self.answer() for _ in range(count) if self.open())
 
-    def where(self):
-        vm = Vm.load(self.known, 0)
+    def error(self, oid=0):
+        return Vm.load(self.known, oid).template.get("ERROR")
+
+    def work(self):
+        return self.open()[0].order["work"]
+
+    def where(self, oid=0):
+        vm = Vm.load(self.known, oid)
         return vm.lifecycle_state.name, vm.current_history.hostname
 
     def booked(self):
@@ -95,9 +101,9 @@ def zone(known):
     ("options", "steps", "reason"),
     [
         ({"live": True}, "send@old adopt@new", "2"),
-        ({}, "save@old receive@new adopt@new restore@new", "1"),
-        ({"mode": 1}, "shutdown@old receive@new adopt@new boot@new", "48"),
-        ({"mode": 2}, "destroy@old receive@new adopt@new boot@new", "49"),
+        ({}, "save@old receive@new load@new restore@new", "1"),
+        ({"mode": 1}, "shutdown@old receive@new boot@new inspect@new", "48"),
+        ({"mode": 2}, "destroy@old receive@new boot@new inspect@new", "49"),
     ],
 )
 def test_the_source_is_deleted_last(zone, options, steps, reason):
@@ -175,14 +181,123 @@ def test_only_the_source_s_record_settles_a_transfer(zone, moved, end):
     assert zone.where() == end
 
 
-def test_a_failed_copy_can_be_given_up(zone):
-    zone.migrate()
-    zone.run(2)
+def test_an_older_level_gets_no_new_steps():
+    with closing(Known(Level.SHARED_FAULTS - 1)) as known:
+        zone = Zone(known)
+        zone.migrate()
+        assert "candidate" not in zone.work()
+        zone.run(2)
+        zone.answer("failed")
+        assert zone.where() == ("PROLOG_MIGRATE_FAILURE", "old")
+        zone.call("vm.recover", 0, RETRY)
+        assert zone.run(2) == "receive@new adopt@new"
+        zone.answer("failed")
+        with pytest.raises(Failure, match="not available for state BOOT_MIGRATE_FAILURE"):
+            zone.call("vm.action", "poweroff-hard", 0)
+        known.raise_level()
+        zone.call("vm.action", "poweroff-hard", 0)
+        assert zone.run() == "discard@new release@old vacate@old"
+        assert zone.where() == ("POWEROFF", "new")
+
+
+@pytest.mark.parametrize(
+    ("action", "mode", "keys"),
+    [
+        ("", 0, ["host"]),
+        ("", 1, ["xml"]),
+        ("suspend", 0, ["checkpoint", "host"]),
+        ("poweroff", 1, []),
+    ],
+)
+def test_the_target_judges_the_domain_first(zone, action, mode, keys):
+    if action:
+        zone.call("vm.action", action, 0)
+        zone.run()
+    before = zone.where()
+    zone.migrate(mode=mode)
+    assert sorted(zone.work().get("candidate", ())) == keys
     zone.answer("failed")
-    assert zone.where() == ("PROLOG_MIGRATE_FAILURE", "old")
-    zone.call("vm.recover", 0, FAILURE)
-    assert zone.run() == "restore@old release@new discard@new"
-    assert zone.where() == ("RUNNING", "old")
+    assert (zone.run(), zone.where()) == ("release@new discard@new", before)
+
+
+@pytest.mark.parametrize(("mode", "start"), [(0, "restore"), (1, "boot")])
+@pytest.mark.parametrize(("steps", "task"), [(2, "copy the VM's files"), (3, "start the guest")])
+def test_a_failed_migration_leaves_the_guest_running(zone, mode, start, steps, task):
+    zone.migrate(mode=mode)
+    zone.run(steps)
+    zone.answer("failed")
+    assert zone.run() == f"{start}@old release@new discard@new"
+    assert (zone.where(), zone.booked()) == (("RUNNING", "old"), [100, 0])
+    assert zone.error().endswith(f"Host new could not {task}, so the VM stays where it was: no")
+    record = Vm.load(zone.known, 0).current_history
+    assert (record.seq, record.action, record.retime, record.etime) == (0, 0, 0, 0)
+    assert not ROUTES.find(zone.known)
+
+
+def test_shared_storage_is_taken_back_only_after_the_target_has_released_it(zone):
+    zone.migrate(vm=(vm := zone.deploy(datastore=101)))
+    zone.run(3)
+    epoch = zone.work()["machine"]["epoch"]
+    assert [zone.answer("unknown"), zone.answer("failed")] == ["load@new", "release@new"]
+    assert (zone.where(vm), zone.open()) == (("PROLOG_MIGRATE_FAILURE", "old"), [])
+    zone.call("vm.recover", vm, FAILURE)
+    assert zone.answer() == "release@new"
+    assert zone.work()["machine"]["epoch"] > epoch
+    assert zone.run() == "adopt@old restore@old release@new"
+    assert zone.where(vm) == ("RUNNING", "old")
+
+
+def test_a_guest_that_may_have_run_on_the_target_never_returns(zone):
+    zone.migrate()
+    zone.run(4)
+    assert len(zone.open()) == 1, "the source keeps its copy"
+    assert [zone.answer("unknown"), zone.answer("failed")] == ["restore@new"] * 2
+    assert zone.where() == ("BOOT_MIGRATE_FAILURE", "new")
+    assert "onevm poweroff --hard 0" in zone.error()
+
+
+def test_a_few_other_console_ports_are_tried(zone):
+    zone.migrate(vm=(vm := zone.deploy(extra="GRAPHICS=[TYPE=VNC]")))
+    zone.run(3)
+    ports = set()
+    while zone.work().get("verb") == "load":
+        ports.add(zone.work()["port"])
+        zone.answer("failed", message="Failed to reserve port")
+    zone.run()
+    assert (len(ports), zone.where(vm)) == (4, ("RUNNING", "old"))
+
+
+def test_a_suspended_guest_that_cannot_be_restored_can_be_discarded(zone):
+    zone.call("vm.action", "suspend", 0)
+    zone.run()
+    zone.call("vm.action", "resume", 0)
+    zone.answer("failed")
+    zone.run()
+    assert "onevm poweroff --hard 0" in zone.error()
+    with pytest.raises(Failure, match="not available for state SUSPENDED"):
+        zone.call("vm.action", "poweroff", 0)
+    for outcome, state in (("failed", "SUSPENDED"), ("done", "POWEROFF")):
+        zone.call("vm.action", "poweroff-hard", 0)
+        assert (zone.answer(outcome), zone.where()) == ("discard@old", (state, "old"))
+
+
+@pytest.mark.parametrize("is_pending", [False, True])
+def test_a_stopped_vm_keeps_its_memory_until_it_is_discarded(zone, is_pending):
+    zone.call("vm.action", "stop", vm := zone.deploy(datastore=101))
+    zone.run()
+    for host, name in enumerate(("old", "new")):
+        zone.call("vm.deploy", vm, host, False, 101, "")
+        zone.run(1)
+        assert zone.answer("failed") == f"load@{name}"
+        zone.run()
+        assert (zone.where(vm)[0], zone.booked()) == ("STOPPED", [100, 0])
+    assert f"onevm undeploy --hard {vm}" in zone.error(vm)
+    if is_pending:
+        zone.call("vm.action", "resume", vm)
+    zone.call("vm.action", "undeploy-hard", vm)
+    assert (zone.run(), zone.where(vm)[0]) == ("discard@new", "UNDEPLOYED")
+    zone.call("vm.deploy", vm, 0, False, 101, "")
+    assert zone.run() == "fetch@old adopt@old boot@old"
 
 
 @pytest.mark.parametrize("code", [FAILURE, SUCCESS, RETRY, DELETE])

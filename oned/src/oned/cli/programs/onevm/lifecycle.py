@@ -83,7 +83,7 @@ COMMANDS = (
         "poweroff",
         "Shut VMs down. They keep their host, disks and addresses." + _FORCED_OFF,
         "shutting down",
-        hard="Do not wait for the guest",
+        hard="Do not wait for the guest; discard a suspended VM's memory",
     ),
     action("suspend", "Save the memory of VMs on their hosts, and stop them.", "suspending"),
     action("stop", "Save the memory of VMs, and free their hosts.", "stopping"),
@@ -91,7 +91,7 @@ COMMANDS = (
         "undeploy",
         "Shut VMs down and free their hosts. They keep their disks and addresses." + _FORCED_OFF,
         "undeploying",
-        hard="Do not wait for the guest",
+        hard="Do not wait for the guest; discard a stopped VM's memory",
     ),
     action(
         "resume", "Start VMs that are powered off, suspended, stopped or undeployed.", "resuming"

@@ -12,7 +12,7 @@ import { hostOf } from "./vms.js";
 
 const MAIN_ACTIONS = { release: "Release", resume: "Start", retry: "Retry", poweroff: "Power off", reboot: "Reboot", migrate: "Migrate" };
 const MORE_ACTIONS = { hold: "Hold", suspend: "Suspend", stop: "Stop", undeploy: "Undeploy" };
-const RISKY_ACTIONS = { "reboot-hard": "Reset", "poweroff-hard": "Force off", terminate: "Terminate", "terminate-hard": "Force terminate" };
+const RISKY_ACTIONS = { "reboot-hard": "Reset", "poweroff-hard": "Force off", "undeploy-hard": "Force undeploy", terminate: "Terminate", "terminate-hard": "Force terminate" };
 const LOCKS = { 1: "Nobody can change or use it", 2: "Nobody can change it", 3: "Administrators cannot migrate or recover it" };
 const OTHER_LABELS = { backup: "Back up", "snapshot-create": "Take system snapshot", "disk-snapshot-create": "Take disk snapshot" };
 
@@ -40,6 +40,7 @@ export function vmHeading(page, vm, open) {
   const buttons = (actions, style) =>
     Object.entries(actions)
       .filter(([action]) => vm.actions.includes(action) && !(action === "resume" && vm.state === "RUNNING"))
+      .filter(([action]) => !(action === "undeploy-hard" && vm.actions.includes("undeploy")))
       .map(([action, label]) => vmButton(vm, label, action, { style }));
   const tab = (name, label, number) => {
     const path = `vms/${vm.id}${name}`;

@@ -363,14 +363,14 @@ class Run:
             row = row._replace(operation=self.current.id, step=self.step)
         self.orders[placement.host_id] = row
 
-    def change_port(self) -> int | None:
-        """Move the console to the next free port, and return that port.
+    def change_port(self, role: Role = Role.HOME) -> int | None:
+        """Move the console at a placement to the next free port, and return that port.
 
         Return None if the VM has no port or asked for a specific one, or if no other is free.
         """
-        if port := vnc_ports.assign_next(self.draft, self.vm):
-            self.revise(self.placement(Role.HOME)._replace(port=port))
-            vnc_ports.show(self.vm, port)
+        if port := vnc_ports.assign_next(self.draft, vm := self.vm_at(role)):
+            self.revise(self.placement(role)._replace(port=port))
+            vnc_ports.show(vm, port)
         return port
 
     def resize_home(self) -> None:

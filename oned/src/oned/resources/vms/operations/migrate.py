@@ -7,19 +7,24 @@ that returns ``Next`` only chooses what follows: it *continues* with a step, *co
 
 A *checkpoint* is a file with the guest's memory. To *give up* the migration is to leave the VM on
 its source, and clean up the target. A *fenced* host has been forced off.
+
+The target *loads* a stopped guest, paused, before the *handover* makes it the VM's host. Until then
+the guest has written nothing, so any failure gives up. Afterwards the VM never returns.
 """
 
 from __future__ import annotations
 
-from oned.agent.protocol import Result, Work
+from oned.agent.protocol import CHECKPOINT, Result, Work
+from oned.agent.protocol.migration import Adopt, Candidate
 from oned.model.calls import wording
 from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step, work
+from oned.resources.vms.machine import booted
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import suspend
 from oned.resources.vms.operations.live_migrate import LiveMigrate
-from oned.resources.vms.steps import power
+from oned.resources.vms.steps import loading, power, teardown
 from oned.resources.vms.steps.migration import orders
 from oned.resources.vms.steps.migration.move import Move
 from oned.resources.vms.storage import volumes
@@ -38,12 +43,21 @@ _NOT_COPIED = {began: State[f"{state.name}_FAILURE"] for began, state in _COPYIN
 
 
 class Migrate(Move):
-    """Stops a guest, moves its files to another host or datastore, and starts it there."""
+    """Stops a guest, moves its files to another host or datastore, and starts it there.
+
+    Attributes:
+        loads: how often the target was asked to load the guest.
+        takes_back: the target may have taken over storage that the source needs again.
+        evicts: that target is fenced, and has not released the storage.
+    """
 
     KIND = Kind("migrate", begins_in=tuple(_COPYING), ends_in=(State.POWEROFF, State.SUSPENDED))
 
     mode: int = SAVE
     copy_began: int = 0
+    loads: int = 0
+    takes_back: bool = False
+    evicts: bool = False
 
     def begin(self, run: Run) -> Next:
         """Validate and reserve the target, and continue with ``prepare``."""
@@ -55,8 +69,18 @@ class Migrate(Move):
 
     @step(_COPYING | {State.RUNNING: State.SAVE_MIGRATE}, on=Role.TARGET)
     def prepare(self, run: Run) -> Work:
-        """The target checks that it can take the VM, before the guest is disturbed."""
-        return orders.prepare(run, self.migration)
+        """The target checks that it can take the VM and run its domain, before the guest stops."""
+        order = orders.prepare(run, self.migration)
+        if not run.call.has(loading.LEVEL):
+            return order
+        if self.mode != SAVE:
+            order["candidate"] = Candidate(xml=loading.for_boot(run)["xml"])
+        elif run.spans_hosts and run.began_in is not State.POWEROFF:
+            order["candidate"] = Candidate(host=run.placement(Role.HOME).hostname)
+            if self.has_checkpoint:
+                directory = orders.machine(run, Role.HOME)["directory"]
+                order["candidate"]["checkpoint"] = f"{directory}/{CHECKPOINT}"
+        return order
 
     @prepare.result
     def prepared(self, run: Run, result: Result) -> Next:
@@ -124,28 +148,132 @@ class Migrate(Move):
 
     @copy.result
     def copied(self, run: Run, result: Result) -> Next:
-        """Make the target the VM's host, and continue with ``adopt``. Fail after an error."""
+        """Continue with ``load`` if the guest was running, or else hand over and ``adopt``.
+
+        After an error, give up. An older zone level never loads, and fails after an error.
+        """
+        is_current = run.call.has(loading.LEVEL)
         if result["outcome"] != "done":
-            return FAIL
-        run.set_reason(_REASONS[self.mode])
+            if not is_current:
+                return FAIL
+            _explain(run, "copy the VM's files")
+            return self.leave(run)
+        if is_current and run.began_in is State.RUNNING:
+            return self.load
         self.hand_over(run)
+        return self.adopt
+
+    def hand_over(self, run: Run) -> None:
+        """Make the target the VM's host, and record the reason and the copy in the history."""
+        run.set_reason(_REASONS[self.mode])
+        super().hand_over(run)
         run.vm.current_history.pstime = self.copy_began
         run.stamp("petime")
-        return self.adopt
+
+    @step(State.PROLOG_MIGRATE, on=Role.TARGET, seconds=COPY_SECONDS)
+    def load(self, run: Run) -> Work:
+        """The target starts the domain of a guest that was running, paused."""
+        self.loads += 1
+        if not self.has_checkpoint:
+            return loading.for_boot(run)
+        port = orders.new_port(run, Role.HOME, Role.TARGET)
+        if self.loads > 1:  # An earlier attempt may have written another port.
+            port = run.placement(Role.TARGET).port
+        former = orders.machine(run, Role.HOME)["directory"]
+        return loading.from_checkpoint(run, Role.TARGET, former, port)
+
+    @load.result
+    def loaded(self, run: Run, result: Result) -> Next:
+        """Hand the VM over, and return the step that lets its guest run. Give up after an error.
+
+        If only the console's port was in use, repeat the step with another.
+        """
+        if loading.has_succeeded(result):
+            self.hand_over(run)
+            run.stamp("rstime")
+            if self.has_checkpoint:
+                return self.unpause
+            booted.record(run.call, run.vm)
+            return self.unpause_boot
+        may_retry = run.spans_hosts and self.loads <= loading.PORT_CHANGES_MAX
+        if may_retry and power.avoid_busy_port(run, Role.TARGET):
+            return self.load
+        _explain(run, "start the guest")
+        return self._withdraw(run)
+
+    def _withdraw(self, run: Run) -> Next:
+        """Give up after ``load`` was ordered, and give the source a new epoch.
+
+        Continue with ``unload`` if a target that is not fenced shares the source's host or storage.
+        """
+        loading.renew_home(run)
+        self.takes_back = orders.shares_storage(run)
+        must_wait = (self.takes_back or not run.spans_hosts) and not self.evicts
+        return self.unload if must_wait else self.leave(run)
+
+    @step(State.PROLOG_MIGRATE, on=Role.TARGET, fails_to=State.PROLOG_MIGRATE_FAILURE)
+    def unload(self, run: Run) -> Work:
+        """If `load` fails, the target destroys its domain, and releases shared storage."""
+        return run.control("release", Role.TARGET)
+
+    @unload.result
+    def unloaded(self, run: Run, result: Result) -> Next:
+        """Give up the migration if the target's domain is gone, and otherwise fail."""
+        return self.leave(run) if teardown.is_confirmed(result) else FAIL
+
+    @step(State.PROLOG_MIGRATE, seconds=COPY_SECONDS)
+    def take_back(self, run: Run) -> Work:
+        """The source then takes over that storage again."""
+        port = run.placement(Role.HOME).port
+        if self.evicts:
+            return {**work.take_over(run.call, run.vm, port), "disks": None}
+        home = orders.machine(run, Role.HOME)
+        return Adopt(action="adopt", machine=home, former_directory=home["directory"], port=port)
+
+    @take_back.result
+    def taken_back(self, run: Run, _result: Result) -> Next:
+        """Return the step that starts the guest, even after an error: it checks the storage too."""
+        self.takes_back = False
+        return self.finish(run)
+
+    @step(State.BOOT_MIGRATE, seconds=COPY_SECONDS)
+    def unpause(self, run: Run) -> Work:
+        """The target, now the VM's host, deletes the checkpoint and lets the guest run."""
+        return suspend.checkpoint(run.call, run.vm, "restore")
+
+    @step(State.BOOT)
+    def unpause_boot(self, run: Run) -> Work:
+        """With --poff or --poff-hard, it lets the guest boot instead."""
+        return suspend.checkpoint(run.call, run.vm, "inspect")
+
+    @unpause.result
+    @unpause_boot.result
+    def unpaused(self, run: Run, result: Result) -> Next:
+        """Remember whether the guest runs, and clean up the source, whose copy may be outdated."""
+        if result["outcome"] == "done":
+            self.is_running = result.get("running", True)
+            self.has_checkpoint = False
+            if not self.is_running:
+                run.error("MIGRATE: The guest has stopped on its new host")
+        return self.leave(run)
 
     def finish(self, run: Run) -> Next:
         """Return the step ``restore`` or ``boot`` if this operation has stopped a running guest.
 
         The guest then starts on the target, or on its source again if the migration was given up.
         Without a guest to start, commit if the VM has moved, and otherwise abort.
+
+        ``take_back`` comes first if it is due. A guest that may have booted is only inspected.
         """
+        if self.takes_back:
+            return self.take_back
         if run.began_in is State.RUNNING and not self.is_running:
             if self.has_moved:
                 run.stamp("rstime")
             if self.has_checkpoint:
                 return self.restore
             if self.mode != SAVE:
-                return self.boot
+                return self.inspect if self.loads and self.has_moved else self.boot
         return self.ending
 
     @step(State.BOOT_MIGRATE, seconds=COPY_SECONDS, fails_to=State.BOOT_MIGRATE_FAILURE)
@@ -169,6 +297,8 @@ class Migrate(Move):
         if not (
             power.has_booted(run, result) if self.mode != SAVE else result["outcome"] == "done"
         ):
+            if self.has_checkpoint:
+                suspend.advise_discarding(run)
             return self.inspect if run.current.restarts_guest else FAIL
         self.is_running = result.get("running", True)
         self.has_checkpoint = False
@@ -197,7 +327,7 @@ class Migrate(Move):
         """Return how to continue after ``onevm recover --success`` or ``--failure``.
 
         While the guest is starting, continue with ``inspect``. A failure does the same while the
-        guest is stopping, and gives up the migration in the other steps up to ``copy``. Otherwise
+        guest is stopping, and gives up the migration in the other steps up to ``load``. Otherwise
         the step is repeated: skipping one could lose the disks.
         """
         if run.step in ("restore", "boot"):
@@ -206,25 +336,36 @@ class Migrate(Move):
             return self.inspect
         if not success and run.step in ("prepare", "deactivate", "copy"):
             return self.leave(run)
+        if not success and run.step == "load":
+            return self._withdraw(run)
         return self.retry(run)
 
     def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
         """Return how to continue without the ``fenced`` hosts, or None to keep waiting.
 
-        If the target is fenced while it prepares or copies, set ERROR and give up. If the VM's own
+        If the target is fenced during one of its steps, set ERROR and give up. If the VM's own
         host is fenced, wait unless another host can take over its files (``is_portable``). Then the
         migration of a stopped guest goes on in a shared directory. Otherwise the guest is treated
         as powered off, except that a suspended VM keeps waiting.
         """
-        if Role.TARGET in fenced and run.step in ("prepare", "copy"):
+        if Role.TARGET in fenced and run.step in ("prepare", "copy", "load", "unload"):
             run.error("MIGRATE: The target host was fenced")
-            return self.leave(run)
-        if Role.HOME not in fenced or not is_portable:
+            self.evicts = run.step in ("load", "unload")
+            return self._withdraw(run) if self.evicts else self.leave(run)
+        if Role.HOME not in fenced or not is_portable or run.step in ("load", "unload"):
             return None
         is_saved = not self.is_running and orders.is_same_directory(run, self._spare)
-        if is_saved and run.step in ("prepare", "copy", "adopt"):
+        if is_saved and run.step in ("prepare", "copy", "adopt", "unpause"):
             return self.leave(run) if self.has_moved else None  # the target needs no source
         return None if run.began_in is State.SUSPENDED else self.give_up_guest(run)
+
+
+def _explain(run: Run, task: str) -> None:
+    """Reword the host's error to say that the target could not do ``task``, and the VM stays."""
+    run.problem = (
+        f"MIGRATE: Host {run.placement(Role.TARGET).hostname} could not {task}, so the VM stays"
+        f" where it was: {loading.cause(run)}"
+    )
 
 
 def choose(vm: Vm, *, live: bool, mode: int) -> Move:

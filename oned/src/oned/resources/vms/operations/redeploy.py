@@ -32,7 +32,7 @@ from oned.resources.vms.lifecycle import (
     work,
 )
 from oned.resources.vms.operations import suspend
-from oned.resources.vms.steps import power, storage
+from oned.resources.vms.steps import loading, power, storage
 from oned.resources.vms.storage import stored_files
 
 
@@ -93,14 +93,13 @@ class _Return(Operation):
 
     @fetch.result
     def fetched(self, run: Run, result: Result) -> Next:
-        """Drop the stored copy of the files, now that the host has them, and continue with
-        ``adopt``.
-
-        A copy on a storage host is deleted in the background. After an error, keep the copy and
-        fail.
-        """
+        """Continue on the host, which now has the files. After an error, fail."""
         if result["outcome"] != "done":
             return FAIL
+        return self._arrive(run)
+
+    def _arrive(self, run: Run) -> Next:
+        """Drop the stored copy of the files, in the background, and return the step ``adopt``."""
         storage.drop(run, Role.SOURCE)
         return self.adopt
 
@@ -144,6 +143,8 @@ class _Return(Operation):
             return COMMIT
         if self.has_checkpoint and run.current.restarts_guest:
             return self.inspect  # The host may have used up the checkpoint before it failed.
+        if self.has_checkpoint:
+            suspend.advise_discarding(run)
         run.stamp("retime")
         return FAIL
 
@@ -227,10 +228,58 @@ class DeployStopped(_Return):
         ends_in=(State.RUNNING, State.STOPPED, State.SUSPENDED, State.POWEROFF),
     )
 
+    port_changes: int = 0
+
     fetch = _Return.fetch.shown_as(State.PROLOG_RESUME, fails_to=State.PROLOG_RESUME_FAILURE)
     adopt = _Return.adopt.shown_as(State.PROLOG_RESUME, fails_to=State.PROLOG_RESUME_FAILURE)
     start = _Return.start.shown_as(State.BOOT_STOPPED, fails_to=State.BOOT_STOPPED_FAILURE)
     inspect = _Return.inspect.shown_as(State.BOOT_STOPPED)
+
+    def _arrive(self, run: Run) -> Next:
+        """Return the step ``load``. At an older zone level, drop the stored copy and ``adopt``."""
+        return self.load if run.call.has(loading.LEVEL) else super()._arrive(run)
+
+    @step(State.PROLOG_RESUME, seconds=COPY_SECONDS)
+    def load(self, run: Run) -> Work:
+        """Before `start`, the host loads the guest, paused. The stored copy is still valid."""
+        port = run.placement(Role.HOME).port
+        return loading.from_checkpoint(run, Role.HOME, self.former_directory, port)
+
+    @load.result
+    def loaded(self, run: Run, result: Result) -> Next:
+        """Drop the stored copy and continue with ``start``, or with ``unload`` after an error.
+
+        If only the console's port was in use, repeat the step with another.
+        """
+        if loading.has_succeeded(result):
+            storage.drop(run, Role.SOURCE)
+            run.stamp("petime", "rstime")
+            return self.start
+        if self.port_changes < loading.PORT_CHANGES_MAX and power.avoid_busy_port(run, Role.HOME):
+            self.port_changes += 1
+            return self.load
+        run.problem = (
+            f"RESUME: Host {run.vm.current_history.hostname} cannot restore the guest:"
+            f" {loading.cause(run)}. Try another with 'onevm deploy {run.vm.oid} HOST'"
+        )
+        suspend.advise_discarding(run, "undeploy")
+        return self.unload
+
+    @step(State.PROLOG_RESUME)
+    def unload(self, run: Run) -> Work:
+        """If `load` fails, the host gives up the VM's volumes, and the VM is stopped again."""
+        return run.control("release")
+
+    @unload.result
+    def unloaded(self, _run: Run, _result: Result) -> Next:
+        """Abort, even after an error: the host's clean-up repeats this work."""
+        return ABORT
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        """Return how to continue after ``onevm recover``. A failure gives up loading the guest."""
+        if not success and run.step in ("load", "unload"):
+            return self.unload if run.step == "load" else ABORT
+        return super().recover(run, success=success)
 
 
 class DeployUndeployed(_Return):

@@ -11,8 +11,10 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
+from oned.resources.hosts.model import Host
 from oned.resources.vms.guest import halts
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
+from oned.resources.vms.machine import software
 from oned.resources.vms.steps import power
 
 _HISTORY_ACTION = 11
@@ -31,8 +33,12 @@ class Resume(Operation):
     )
 
     def begin(self, run: Run) -> Next:
-        """Start a new history record if the VM was off, and continue with ``boot``."""
+        """Start a new history record if the VM was off, and continue with ``boot``.
+
+        Refuse a VM that is off if its host lacks the CPU that it asks for.
+        """
         if run.began_in is State.POWEROFF:
+            software.check_cpu(run.call, run.vm, run.call.view(Host, run.vm.current_history.hid))
             run.new_record()
             run.stamp("rstime")
             run.set_reason(_HISTORY_ACTION)

@@ -13,6 +13,7 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.guests import Checkpoint, CheckpointVerb
 from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.lifecycle import (
@@ -34,6 +35,15 @@ _SUSPEND, _RESUME = 10, 11
 def checkpoint(call: Call, vm: Vm, verb: CheckpointVerb) -> Checkpoint:
     """Build the host's work that saves, restores or inspects the file with a guest's memory."""
     return Checkpoint(action="checkpoint", verb=verb, machine=work.machine(call, vm))
+
+
+def advise_discarding(run: Run, action: str = "poweroff") -> None:
+    """Append the command that discards a checkpoint to the error of a failed restore, if any."""
+    if run.problem and run.call.has(Level.SHARED_FAULTS):
+        run.problem += (
+            ". If no host can restore the saved memory, discard it with"
+            f" 'onevm {action} --hard {run.vm.oid}'"
+        )
 
 
 class _Checkpointing(Operation):
@@ -141,10 +151,11 @@ class Restore(_Checkpointing):
         return checkpoint(run.call, run.vm, "restore")
 
     @restore.result
-    def restored(self, _run: Run, result: Result) -> Next:
+    def restored(self, run: Run, result: Result) -> Next:
         """On success, remember that the guest runs, and commit.
 
         Otherwise continue with ``inspect``.
         """
         self.is_running = result["outcome"] == "done"
+        advise_discarding(run)
         return COMMIT if self.is_running else self.inspect

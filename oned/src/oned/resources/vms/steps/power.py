@@ -9,7 +9,7 @@ import re
 
 from oned.agent.protocol import Result
 from oned.model.vm_states import State
-from oned.resources.vms.lifecycle import Run
+from oned.resources.vms.lifecycle import Role, Run
 from oned.resources.vms.machine import booted
 
 UP = (State.RUNNING, State.UNKNOWN)
@@ -36,6 +36,18 @@ def has_booted(run: Run, result: Result) -> bool:
     if _PORT_IN_USE.search(run.problem) and (port := run.change_port()):
         run.problem += f". The console's port is in use: the next attempt gets port {port}"
     return False
+
+
+def avoid_busy_port(run: Run, role: Role) -> bool:
+    """If a start failed because its console's port is in use, reserve another, and return True.
+
+    The error then becomes a warning in the VM's log, and the caller must repeat the start.
+    """
+    if not (_PORT_IN_USE.search(run.problem) and run.change_port(role)):
+        return False
+    run.log("W", run.problem)
+    run.problem = ""
+    return True
 
 
 def has_stopped(run: Run, result: Result) -> bool:

@@ -34,8 +34,8 @@ from oned.resources.zone.restores.sightings import Sighting, is_detached
 _NOT_RECORDED = ("backup", "backup-restore", "disk-saveas", "exec", "exec-cancel")
 """Operations that need an image or a row which no record has. They change no placement."""
 
-_HANDOVER_STEPS = ("send", "recall", "probe")
-"""In these steps of a live migration, the guest may already run on the target."""
+_HANDOVER_STEPS = ("send", "recall", "probe", "load", "unload")
+"""In these steps of a migration, the target may already have the domain."""
 
 
 def locate(intake: Intake) -> list[Placement]:

@@ -30,6 +30,12 @@ def is_same_directory(run: Run, other: Role) -> bool:
     return run.placement(other).ds_id == run.placement(Role.HOME).ds_id and _is_shared(run)
 
 
+def shares_storage(run: Run) -> bool:
+    """Return True if the home and the target may use the same directory, image or volume."""
+    home = machine(run, Role.HOME)
+    return _is_shared(run) or "volumes" in home or "links" in home
+
+
 def new_port(run: Run, old: Role, new: Role) -> int:
     """The console's port in the new placement; 0 if it is unchanged."""
     port = run.placement(new).port
