@@ -162,6 +162,7 @@ SYSTEM = (
             *_files("tests/oned/resources/all_methods", "markup_in_texts method_effects"),
             "tests/oned/resources/vms/lifecycle/test_interruptions.py",
             "tests/oned/resources/backups/test_chains_after_a_restore.py",
+            "tests/oned/resources/backups/test_firmware_state.py",
             *_files("tests/oned/resources/zone", "fsck reclaiming reclaimed_references restores"),
             *_files(
                 "tests/operator/convergence",

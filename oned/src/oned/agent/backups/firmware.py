@@ -1,7 +1,7 @@
 """Saves and restores a VM's *state files*: its UEFI variables and its TPM's state.
 
-The TPM's state is in clear text only in the VM's own directory. State that cannot be saved or
-restored never fails an order, because the disks matter more.
+The TPM's state is in clear text only in the VM's own directory. State that cannot be encrypted
+or decoded fails no order, because the disks matter more.
 """
 
 from __future__ import annotations

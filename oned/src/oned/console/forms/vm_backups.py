@@ -21,6 +21,7 @@ from oned.resources.vms.attributes import schedules
 from oned.resources.vms.attributes.backups import SCHEMA
 from oned.resources.vms.backups import pauses, settings
 from oned.resources.vms.lifecycle import engine
+from oned.resources.vms.machine import firmware
 from oned.resources.vms.operations import backup
 from oned.template import types
 
@@ -155,9 +156,11 @@ class Restore(VmForm):
         yield Field("DISK_ID", "Disks", is_required=True, options=disks)
 
     def warning(self) -> str:
-        """Return the warning that names the disks that will be overwritten."""
+        """Return the warning that names the disks and firmware state that will be overwritten."""
         chosen = self.values["DISK_ID"]
         names = [name for number, name in self._disks.items() if chosen in {_ALL, number}]
+        if chosen == _ALL and firmware.state_files(self.vm):
+            names.append("and any UEFI variables and TPM that were saved with the boot disk")
         return f"This overwrites {', '.join(names)}. All changes since the backup are lost."
 
     def call(self) -> ApiCall:
