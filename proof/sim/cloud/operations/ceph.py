@@ -6,7 +6,7 @@ ON_CEPH = (
     *("image-import", "image-create", "image-clone", "image-delete", "image-upload"),
     *("disk-attach", "disk-attach-off", "disk-attach-fails", "disk-detach"),
     *("live-migrate", "live-migrate-recalled", "live-migrate-deleted", "migrate"),
-    *("disk-resize", "disk-resize-off", "disk-saveas", "image-flatten"),
+    *("disk-resize", "disk-resize-off", "disk-saveas", "save-template", "image-flatten"),
     *("disk-snapshot-create", "disk-snapshot-revert", "disk-snapshot-delete"),
     *("undeploy", "undeployed-resume", "undeployed-terminate", "stopped-deploy"),
     *("backup", "backup-increment", "backup-restored"),

@@ -16,6 +16,7 @@ CASES = {
 
 _ON_BOTH = (
     *("create", "terminate-persistent", "disk-attach", "disk-resize", "disk-saveas"),
+    "save-template",
     *("live-migrate", "live-migrate-recalled", "live-migrate-deleted", "backup-restored"),
 )
 ON_LVM = {

@@ -98,6 +98,7 @@ CASES = {
     "disk-resize-interrupted": _local("create", "disk-resize @grow 0.1s recover-failure @settle"),
     "disk-saveas": Case("create", "disk-saveas", _GUEST),
     "save-template": Case("create disk-attach", "save-template", _GUEST),
+    "save-template-undeployed": _local("create disk-attach undeploy-hard", "save-template"),
     "save-template-interrupted": _local(
         "create disk-attach", "save-template @capture 0.5s recover-failure @discard"
     ),

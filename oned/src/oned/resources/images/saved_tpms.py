@@ -1,6 +1,6 @@
 """Stores the encrypted TPM state of a restored backup, beside the image of its boot disk.
 
-It is in no XML. ``oned.resources.vms.machine.initial_tpm`` decides which VM gets it.
+It is in no XML. ``oned.resources.vms.storage.initial_tpm`` decides which VM gets it.
 """
 
 from __future__ import annotations

@@ -13,8 +13,9 @@ from oned.resources.images import Image, backups, uefi_variables
 from oned.resources.images.saved_tpms import TPMS, SavedTpm
 from oned.resources.vms.backups import encryption
 from oned.resources.vms.backups.blueprint import Saved
-from oned.resources.vms.machine import firmware, initial_variables
-from oned.resources.vms.machine.initial_tpm import NEW_TPM
+from oned.resources.vms.machine import firmware
+from oned.resources.vms.storage import initial_variables
+from oned.resources.vms.storage.initial_tpm import NEW_TPM
 from oned.resources.vms.model import Vm
 
 

@@ -17,7 +17,7 @@ from oned.resources.vms import callers
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.history import transitions
-from oned.resources.vms.machine import initial_tpm
+from oned.resources.vms.storage import initial_tpm
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import file_images, volumes

@@ -18,7 +18,8 @@ from oned.resources.vms import domain
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.contextualization import context_paths
 from oned.resources.vms.domain.device_xml import Drive
-from oned.resources.vms.machine import firmware, hardware, initial_tpm, initial_variables
+from oned.resources.vms.machine import firmware, hardware
+from oned.resources.vms.storage import initial_tpm, initial_variables
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links
 from oned.resources.vms.storage import disks, file_images, volumes

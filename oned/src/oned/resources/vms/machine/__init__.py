@@ -6,8 +6,6 @@ that its hardware stays the same. Begin with ``hardware``.
 hardware       resolves and reads the machine's attributes
 defaults       looks up and pins the defaults
 firmware       the files with UEFI variables and TPM state
-initial_tpm    decides which new VM gets the TPM of a restored backup
-initial_variables  the UEFI variables that a VM gets from its boot image
 uuids          keeps OS/UUID unique
 architectures  checks that a host can run the VM's architecture
 cpu_settings   resolves the CPU model and flags of a boot

@@ -24,7 +24,8 @@ from oned.resources.images import Image, creation, uefi_variables
 from oned.resources.vms import lifecycle
 from oned.resources.vms.backups import pauses
 from oned.resources.vms.lifecycle import ABORT, COMMIT, COPY_SECONDS, Kind, Next, Run, step, work
-from oned.resources.vms.machine import firmware, initial_variables
+from oned.resources.vms.machine import firmware
+from oned.resources.vms.storage import initial_variables
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.hotplug import devices
 from oned.resources.vms.steps.snapshots import methods
