@@ -14,9 +14,9 @@ from oned.resources.images.saved_tpms import TPMS, SavedTpm
 from oned.resources.vms.backups import encryption
 from oned.resources.vms.backups.blueprint import Saved
 from oned.resources.vms.machine import firmware
+from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import initial_variables
 from oned.resources.vms.storage.initial_tpm import NEW_TPM
-from oned.resources.vms.model import Vm
 
 
 def include(call: Call, vm: Vm, work: Capture | RestoreDisks) -> None:

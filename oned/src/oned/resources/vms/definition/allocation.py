@@ -17,10 +17,9 @@ from oned.resources.vms import callers
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.history import transitions
-from oned.resources.vms.storage import initial_tpm
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
-from oned.resources.vms.storage import file_images, volumes
+from oned.resources.vms.storage import file_images, initial_tpm, volumes
 from oned.template import Template
 
 RESOURCE: Resource[Vm] = Resource(

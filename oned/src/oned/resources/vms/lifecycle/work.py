@@ -19,10 +19,9 @@ from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.contextualization import context_paths
 from oned.resources.vms.domain.device_xml import Drive
 from oned.resources.vms.machine import firmware, hardware
-from oned.resources.vms.storage import initial_tpm, initial_variables
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links
-from oned.resources.vms.storage import disks, file_images, volumes
+from oned.resources.vms.storage import disks, file_images, initial_tpm, initial_variables, volumes
 
 
 def machine(call: Call, vm: Vm) -> Machine:

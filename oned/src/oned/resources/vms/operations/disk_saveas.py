@@ -25,12 +25,11 @@ from oned.resources.vms import lifecycle
 from oned.resources.vms.backups import pauses
 from oned.resources.vms.lifecycle import ABORT, COMMIT, COPY_SECONDS, Kind, Next, Run, step, work
 from oned.resources.vms.machine import firmware
-from oned.resources.vms.storage import initial_variables
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.hotplug import devices
 from oned.resources.vms.steps.snapshots import methods
 from oned.resources.vms.steps.snapshots.change import DiskChange
-from oned.resources.vms.storage import disks, new_images, volumes
+from oned.resources.vms.storage import disks, initial_variables, new_images, volumes
 from oned.template import Vector
 
 _STATE = {

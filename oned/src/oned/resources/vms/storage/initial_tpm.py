@@ -12,8 +12,8 @@ from oned.model.vm_states import State
 from oned.resources.images import saved_tpms
 from oned.resources.images.saved_tpms import TPMS, SavedTpm
 from oned.resources.vms.machine import firmware
-from oned.resources.vms.storage import initial_variables
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import initial_variables
 
 NEW_TPM = "Disks that are sealed to the old TPM need their recovery key."
 
