@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.cloudlab import gates, servers
-from lab.cloudlab.cloud import DATASTORES, HOST_MONITORED, MIGRATABLE, Cloud, settle, vm_template
+from lab.cloudlab import gates, servers, writers
+from lab.cloudlab.cloud import DATASTORES, HOST_MONITORED, Cloud, settle
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import bmc, guests, records
@@ -87,7 +87,7 @@ def day(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Day]:
 def test_a_days_work(day: Day) -> None:
     cloud, zone, lab = day.cloud, day.zone, day.lab
     image = cloud.import_image("linux", guests.linux())
-    template = vm_template(image, guests.LINUX_MEMORY_MB) + MIGRATABLE
+    template = writers.linux_template(image)
     vms = [cloud.deploy(template, host, day.shared) for host in lab.hosts]
     assert [day.boots(vm) for vm in vms] == [1, 1, 1]
     assert "CAN LOSE ANY HOST : YES" in day.run("onecluster", "show", "default")
@@ -95,6 +95,7 @@ def test_a_days_work(day: Day) -> None:
 
     day.run("onehost", "flush", flushed.address)
     assert (day.vms_on(flushed), day.boots(vms[0])) == ([], 1)
+    writers.check_linux(cloud.address(vms[0]))
     source, target = sorted(lab.runs(f"one-{vms[0]}"), key=lambda run: run.start)
     print(f"\nflush: the guest was paused for {target.executes_from - source.paused_since:.2f} s")
     day.run("onehost", "enable", flushed.address)
@@ -127,12 +128,14 @@ def test_a_days_work(day: Day) -> None:
     settle(lambda: gates.lowest_term(lab) < zone.leader()[1])
     assert lab.runs() == runs
     assert not records.overlaps(runs)
+    for vm in vms:
+        writers.check_linux(cloud.address(vm))
     cloud.clear()
 
 
 def test_an_administrator_fences_a_host_whose_agent_fails(day: Day) -> None:
     cloud, (other, _, host) = day.cloud, day.lab.hosts
-    template = vm_template(cloud.import_image("tiny", guests.tiny()))
+    template = writers.tiny_template(cloud)
     manual, off = (cloud.deploy(f"{template} HA_POLICY = NONE", host, day.shared) for _ in range(2))
     cloud.call("vm.action", "poweroff-hard", off)
     recreated, autostarted, plain = (
@@ -158,6 +161,9 @@ def test_an_administrator_fences_a_host_whose_agent_fails(day: Day) -> None:
     cloud.call("vm.action", "resume", off)
     cloud.wait_for_vm(off, State.RUNNING)
     assert {manual, off} <= set(day.vms_on(other))
+    for vm in (manual, off):
+        [disk] = day.lab.shared.glob(f"*/{vm}/disk.0")
+        writers.check_tiny(disk)
 
     day.bring_back(host)
     cloud.wait_for_boot(autostarted, 2)

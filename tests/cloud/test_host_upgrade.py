@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.cloudlab.cloud import MIGRATABLE, Cloud, vm_template
+from lab.cloudlab import writers
+from lab.cloudlab.cloud import Cloud
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
@@ -24,9 +25,9 @@ LACK = "No machine type pc-i440fx-10.0"
 
 
 def boot(cloud: Cloud, zone: Servers, host: Host, storage: str, extra: str = "") -> Guest:
-    template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
+    template = writers.linux_template(cloud.import_image("linux", guests.linux()))
     datastore = cloud.system_datastore(storage, storage)
-    guest = Guest(cloud, zone, cloud.deploy(template + MIGRATABLE + extra, host, datastore))
+    guest = Guest(cloud, zone, cloud.deploy(template + extra, host, datastore))
     guest.page()
     return guest
 
@@ -35,6 +36,7 @@ def move(guest: Guest, host: Host, *, live: bool, mode: int = SAVE) -> None:
     before = guest.page()
     guest.change("migrate", guest.cloud.host_id(host), live, False, -1, mode)
     assert host.domains() == [f"one-{guest.vm}"]
+    writers.check_linux(guest.cloud.address(guest.vm))
     if mode == SAVE:
         after = guest.page()
         assert (after["boots"], after["counter"] > before["counter"]) == (before["boots"], True)

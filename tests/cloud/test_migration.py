@@ -12,8 +12,8 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from lab.cloudlab import gates
-from lab.cloudlab.cloud import DATASTORES, MIGRATABLE, RECOVER, Cloud, settle, vm_template
+from lab.cloudlab import gates, writers
+from lab.cloudlab.cloud import DATASTORES, RECOVER, Cloud, settle
 from lab.cloudlab.gates import Gate, Moment
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests, records
@@ -26,18 +26,21 @@ SAVE, POWEROFF, HARD = range(3)
 
 
 class Scene:
-    """One VM that starts on ``here``, and the faults around it."""
+    """A writing guest that starts on ``here``, and the faults around it."""
 
     def __init__(self, zone: Servers, lab: Lab) -> None:
         self.zone, self.lab, self.cloud = zone, lab, Cloud(zone.client(), lab)
         self.here, self.there = lab.hosts
-        self.counter = 0
+        self.counter = self.boots = 0
 
     def start(self, storage: str, *, linux: bool = False, extra: str = "") -> None:
-        file = guests.linux() if linux else guests.tiny()
-        memory = guests.LINUX_MEMORY_MB if linux else guests.TINY_MEMORY_MB
-        extra += MIGRATABLE if linux else ""
-        template = vm_template(self.cloud.import_image(file.stem, file), memory) + extra
+        if linux:
+            image = self.cloud.import_image(guests.linux().stem, guests.linux())
+            template = writers.linux_template(image) + extra
+        else:
+            template = writers.tiny_template(self.cloud) + extra
+        self.is_linux = linux
+        self.writes = 0
         self.datastore = self.cloud.system_datastore(storage, storage)
         self.vm = self.cloud.deploy(template, self.here, self.datastore)
         self.domain = f"one-{self.vm}"
@@ -47,11 +50,16 @@ class Scene:
             self.wait_for_boots(1)
 
     def count(self) -> int:
-        """Check that the Linux guest's counter on disk has grown; returns its boots."""
+        """Check that the Linux guest has lost no count and no write, and return its boots."""
         page = guests.wait_for_page(self.cloud.address(self.vm))
         assert page["counter"] > self.counter
         self.counter = page["counter"]
-        return page["boots"]
+        writes = writers.check_linux(self.cloud.address(self.vm))
+        if page["boots"] > self.boots:
+            assert writes["at_boot"] >= self.writes
+        self.writes = writes["acknowledged"]
+        self.boots = page["boots"]
+        return self.boots
 
     def disks(self) -> list[Path]:
         roots = [self.lab.shared, *(host.path(DATASTORES) for host in self.lab.hosts)]
@@ -62,6 +70,8 @@ class Scene:
 
     def migrate(self, *, live: bool = False, mode: int = SAVE, host: Host | None = None) -> None:
         target = self.cloud.host_id(host or self.there)
+        if not self.is_linux:
+            self.writes = writers.check_tiny(self.disks()[0], is_running=False)
         self.cloud.call("vm.migrate", self.vm, target, live, False, self.datastore, mode)
 
     def migrate_slowly(self) -> None:
@@ -105,7 +115,7 @@ class Scene:
         return self.cloud.info("vm", self.vm).findtext("USER_TEMPLATE/ERROR", "")
 
     def ends_on(self, host: Host, state: State = State.RUNNING) -> None:
-        """Check that zone and libvirt agree, and that nothing is left on the other host."""
+        """Check that zone and libvirt agree, no write is lost, and the other host is clean."""
         self.cloud.wait_for_vm(self.vm, state)
         record = self.cloud.info("vm", self.vm).findall("HISTORY_RECORDS/HISTORY")[-1]
         assert record.findtext("HOSTNAME") == host.address, self.error()
@@ -119,6 +129,8 @@ class Scene:
         assert all(it.executes_from < it.paused_since == math.inf for it in left)
         [disk] = self.disks()
         assert disk.parts[-3].endswith(str(self.datastore)), self.error()
+        if not self.is_linux:
+            assert writers.check_tiny(disk, is_running=state is State.RUNNING) >= self.writes
 
 
 @pytest.fixture

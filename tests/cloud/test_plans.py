@@ -7,11 +7,11 @@ import sys
 
 import pytest
 
-from lab.cloudlab.cloud import Cloud, settle, vm_template
+from lab.cloudlab import writers
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
-from lab.hostlab import guests
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
 
@@ -29,7 +29,7 @@ def test_a_plan_moves_a_guest_through_a_failover(cloud: Cloud, zone: Servers) ->
         settle(lambda: cloud.info("cluster", 0).findtext("PLAN/STATE") != state)
 
     first, second = map(cloud.host_id, cloud.lab.hosts)
-    template = vm_template(cloud.import_image("tiny", guests.tiny()))
+    template = writers.tiny_template(cloud)
     fixed = Guest.boot(cloud, zone, template)
     guest = Guest.boot(cloud, zone, f"{template} NIC = [NETWORK_MODE = auto]")
     cloud.wait_for_boot(guest.vm)
@@ -55,3 +55,4 @@ def test_a_plan_moves_a_guest_through_a_failover(cloud: Cloud, zone: Servers) ->
     history = cloud.info("vm", guest.vm).iterfind("HISTORY_RECORDS/HISTORY/HID")
     assert [it.text for it in history] == [str(second), str(first)]
     cloud.wait_for_boot(guest.vm, count=1)
+    writers.check_tiny(cloud.lab.hosts[0].path(f"{DATASTORES}/0/{guest.vm}/disk.0"))
