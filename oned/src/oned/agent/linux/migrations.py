@@ -160,7 +160,7 @@ class _Migrations:
         """Cut the connections that copy a migration's disks, and cancel it.
 
         The cut comes first: a cancelled copy waits for the guest's writes to reach the target, and
-        QEMU takes no command meanwhile.
+        QEMU may take no command meanwhile.
         """
         with suppress(Failed, Unavailable):
             await _close_disk_connections(uuid)
