@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
@@ -280,5 +281,102 @@ def test_a_flush_survives_a_failover(scene: Scene, tmp_path: Path) -> None:
     assert flush.returncode == 0
     assert "[2/2]" in output
     assert f"VM {scene.vm}: moved to {scene.there.address}" in output
+    scene.ends_on(scene.there)
+    scene.wait_for_boots(1)
+
+
+_NEEDS_AES = """RAW = [DATA = "<cpu><model fallback='forbid'>Westmere</model></cpu>"]"""
+"""Only the first host has AES. The servers do not read RAW, so libvirt must notice."""
+
+
+@contextmanager
+def _refusing_starts(host: Host) -> Iterator[None]:
+    """Make libvirt's hook on a host fail for every domain, which no check can foresee."""
+    path = "/etc/libvirt/hooks/qemu"
+    hook = host.run("cat", path, user="root")
+    refusal = 'if [ "$2" = prepare ]; then echo out of order >&2; exit 1; fi'
+    host.run("tee", path, user="root", stdin=f"{hook}\n{refusal}\n")
+    try:
+        yield
+    finally:
+        host.run("tee", path, user="root", stdin=hook)
+
+
+def test_no_guest_is_stopped_for_a_host_that_lacks_its_cpu(scene: Scene) -> None:
+    scene.start("ssh", extra=_NEEDS_AES)
+    for live, text in ((False, "was not moved"), (True, "virsh migrate")):
+        scene.migrate(live=live)
+        scene.ends_on(scene.here)
+        assert text in scene.error()
+        assert "aes" in scene.error()
+    assert [run.domain for run in scene.here.runs()].count(scene.domain) == 1
+    scene.act("suspend", State.SUSPENDED)
+    scene.migrate()
+    scene.ends_on(scene.here, State.SUSPENDED)
+    assert "was not moved" in scene.error()
+    scene.act("poweroff-hard", State.POWEROFF)
+    assert not scene.disks()[0].with_name("checkpoint").exists()
+    scene.act("resume", State.RUNNING)
+    scene.wait_for_boots(2)
+    scene.migrate(mode=HARD)  # An emulator boots it without AES, and then it fits both hosts.
+    scene.ends_on(scene.there)
+    scene.wait_for_boots(3)
+    for _ in range(2):
+        scene.migrate()
+        scene.ends_on(scene.there)
+    scene.wait_for_boots(3)
+
+
+@pytest.mark.parametrize("storage", ["shared", "ssh"])
+def test_a_guest_that_its_target_cannot_start_runs_where_it_was(scene: Scene, storage: str) -> None:
+    scene.start(storage, extra="GRAPHICS = [TYPE = VNC]")
+    with _refusing_starts(scene.there):
+        scene.migrate()
+        scene.ends_on(scene.here)
+        scene.wait_for_boots(1)
+        assert "stays where it was" in scene.error()
+        with scene.hold("boot", Moment.AFTER) as gate:
+            scene.migrate(mode=HARD)
+            settle(lambda: not gate.is_reached())
+            scene.inject("leader")
+        scene.ends_on(scene.here)
+        scene.wait_for_boots(2)
+        assert "out of order" in scene.error()
+    scene.migrate()
+    scene.ends_on(scene.there)
+    scene.wait_for_boots(2)
+
+
+def test_a_stopped_guest_survives_a_host_that_cannot_restore_it(scene: Scene) -> None:
+    def deploy(host: Host, state: State) -> None:
+        scene.cloud.call("vm.deploy", scene.vm, scene.cloud.host_id(host), False, scene.datastore)
+        scene.cloud.wait_for_vm(scene.vm, state)
+
+    scene.start("ssh", extra=_NEEDS_AES)
+    scene.act("stop", State.STOPPED)
+    deploy(scene.there, State.STOPPED)
+    assert "undeploy --hard" in scene.error()
+    deploy(scene.here, State.RUNNING)
+    scene.wait_for_boots(1)
+    scene.act("stop", State.STOPPED)
+    scene.act("undeploy-hard", State.UNDEPLOYED)
+    deploy(scene.there, State.RUNNING)
+    scene.wait_for_boots(2)
+
+
+def test_only_a_domain_that_cannot_run_is_refused(scene: Scene) -> None:
+    scene.start("shared")
+    scene.inject("link")
+    scene.migrate()
+    scene.ends_on(scene.there)
+    assert "Could not check" in scene.cloud.call("vm.log", scene.vm)
+    scene.heal()
+    device = """RAW = [DATA = "<devices><video><model type='vbox'/></video></devices>"]"""
+    scene.cloud.call("vm.updateconf", scene.vm, device, 1)
+    scene.cloud.wait_for_vm(scene.vm, State.RUNNING)
+    scene.migrate(mode=HARD)
+    scene.ends_on(scene.here)
+    assert "vbox" in scene.error()
+    scene.migrate()  # The running domain does not have that device.
     scene.ends_on(scene.there)
     scene.wait_for_boots(1)
