@@ -8,6 +8,7 @@ one that does not answer. Begin with ``phases``.
 - ``phases`` takes a host from that decision until it is back in service
 - ``jobs`` orders executors to act, and records their results
 - ``headroom`` computes whether a cluster has the capacity to lose a host
+- ``forecast`` predicts which VMs would restart if their host failed
 - ``methods`` has the API
 """
 

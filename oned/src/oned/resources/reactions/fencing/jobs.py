@@ -98,9 +98,7 @@ def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> N
         job.error = f"{job.action}: No other host of the cluster answers"
         return
     executor = call.load(Host, free[job.failures % len(free)])
-    # A dummy host would report success for anything.
-    own = call.view(Host, fence.host_id).target
-    if not (own and executor.target and own.driver == executor.target.driver):
+    if not (executor.target and can_execute(executor, call.view(Host, fence.host_id))):
         return
     work: Work = (
         {"host": fence.host_id, "expires": call.now + call.clock_offsets().ahead + VALID_SECONDS}
@@ -109,6 +107,13 @@ def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> N
     )
     job.executor = executor.oid
     _order(draft, fence, job, executor.target, {"action": job.action, **work})
+
+
+def can_execute(executor: Host, failed: Host) -> bool:
+    """Return True if both hosts have the same driver. A dummy would report success for anything."""
+    return bool(
+        failed.target and executor.target and failed.target.driver == executor.target.driver
+    )
 
 
 def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:

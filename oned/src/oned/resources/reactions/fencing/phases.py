@@ -128,11 +128,16 @@ def _is_worth_fencing(call: Call, host: Host) -> bool:
     return bool(_saved_by_blocklist(call, host))
 
 
+def can_blocklist(call: Call, host: Host) -> bool:
+    """Return True if the host's cluster allows blocklisting, and its own addresses are known."""
+    return policy.allows_blocklist(call, host.cluster_id) and bool(
+        records.own_addresses(call, host.oid)
+    )
+
+
 def _saved_by_blocklist(call: Call, host: Host) -> list[Vm]:
     """Return the host's VMs that could restart elsewhere if the host were only blocklisted."""
-    if not (
-        policy.allows_blocklist(call, host.cluster_id) and records.own_addresses(call, host.oid)
-    ):
+    if not can_blocklist(call, host):
         return []
     vms = (call.view(Vm, oid) for oid in sorted(host.vms))
     return [

@@ -29,7 +29,12 @@ from oned.resources.vms.steps.power import UP
 def largest_first(call: Call, host_id: int) -> list[int]:
     """Return a host's VM IDs by descending memory, which gives each the best chance to fit."""
     vms = Vm.load_all(call.reader, call.load(Host, host_id).vms)
-    return [vm.oid for vm in sorted(vms, key=lambda it: (-demand.capacity(it).memory_kb, it.oid))]
+    return [vm.oid for vm in sorted(vms, key=restart_order)]
+
+
+def restart_order(vm: Vm) -> tuple[int, int]:
+    """Return the key that sorts VMs by descending memory, and then by ID."""
+    return -demand.capacity(vm).memory_kb, vm.oid
 
 
 def has_fenced_home(call: Call, vm: Vm) -> bool:

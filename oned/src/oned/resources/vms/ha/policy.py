@@ -79,14 +79,18 @@ def obstacle(run: Run) -> str:
     return ""
 
 
+def is_active(run: Run) -> bool:
+    """Return True if the VM is on a host, and is RUNNING or UNKNOWN or waits for an order there."""
+    is_up_or_busy = run.state in UP if is_idle(run) else run.awaited is not None
+    return is_up_or_busy and run.state.is_on_host
+
+
 def needs_host(run: Run) -> bool:
     """Return True if the VM should be given a new host when its own is fenced.
 
-    It must be on a host, and its HA_POLICY must not be NONE. It must also be RUNNING or UNKNOWN, or
-    have an operation that waits for its host.
+    It must be active (see ``is_active``), and its HA_POLICY must not be NONE.
     """
-    is_active = run.state in UP if is_idle(run) else run.awaited is not None
-    return is_active and run.state.is_on_host and of(run.call, run.vm) != NONE
+    return is_active(run) and of(run.call, run.vm) != NONE
 
 
 def may_recreate(run: Run) -> bool:
