@@ -15,6 +15,7 @@ pools       the base class of objects, and their XML bodies
 accounts    users, groups and their quotas, which every call needs
 zones       zones, and the servers registered in them
 vm_states   the states of a VM, and the resources that it holds in each
+power_actions  the descriptions of poweroff, terminate and the like, for users
 samples     monitoring samples, which stay outside the log
 observed    the leader's latest data from hosts, also outside the log
 calls       the context of a method: ``Call``, ``Draft``, parameters and failures

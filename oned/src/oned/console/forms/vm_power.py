@@ -10,44 +10,61 @@ from typing import ClassVar
 
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.vm_base import VmForm
+from oned.console.viewer import Viewer
+from oned.model import power_actions
 from oned.resources.vms.methods import actions
 from oned.resources.vms.storage import stored_files
+from oned.resources.vms.storage.disks import is_cdrom
 
 _RETRY = 2
-_SHUTS_DOWN = "The guest is asked to shut down."
-_UNSAVED = "The guest gets no chance to save its data."
-_DELETES = "This deletes the VM and its non-persistent disks for good."
 
-_TEXTS = {
-    "hold": ("Hold", ""),
-    "release": ("Release", ""),
-    "resume": ("Start", ""),
-    "resched": ("Reschedule", ""),
-    "unresched": ("Cancel rescheduling", ""),
-    "poweroff": ("Power off", f"{_SHUTS_DOWN} The VM keeps its disks and its host."),
-    "poweroff-hard": ("Force off", f"This cuts the power. {_UNSAVED}"),
-    "reboot": ("Reboot", "The guest is asked to restart. Its services stop meanwhile."),
-    "reboot-hard": ("Reset", f"This restarts the VM at once. {_UNSAVED}"),
-    "suspend": ("Suspend", "The guest stops running. Its memory is saved on its host."),
-    "stop": ("Stop", "The guest stops running. Its memory is saved, and it leaves its host."),
-    "undeploy": ("Undeploy", f"{_SHUTS_DOWN} The VM keeps its disks, and leaves its host."),
-    "undeploy-hard": ("Force undeploy", f"The VM stops, and leaves its host. {_UNSAVED}"),
-    "terminate": ("Terminate", _DELETES),
-    "terminate-hard": ("Force terminate", f"{_DELETES} {_UNSAVED}"),
+_TITLES = {
+    "resume": "Start",
+    "resched": "Reschedule",
+    "unresched": "Cancel rescheduling",
+    "poweroff": "Power off",
+    "poweroff-hard": "Force off",
+    "reboot-hard": "Reset",
+    "undeploy-hard": "Force undeploy",
+    "terminate-hard": "Force terminate",
 }
+"""The titles that differ from their action's name."""
+_HARMLESS = ("hold", "release", "resume", "resched", "unresched")
+
+
+def action_warning(viewer: Viewer, action: str) -> str:
+    """Return what a power action keeps and loses, with the zone's timeout; "" for other actions."""
+    return power_actions.describe_all(viewer.call().config.shutdown_timeout_seconds).get(action, "")
 
 
 class _Action(VmForm):
     ACTION: ClassVar[str]
 
+    def warning(self) -> str:
+        """Return what the action keeps and loses, or "" if it does not interrupt the guest."""
+        if self.ACTION in _HARMLESS:
+            return ""
+        return action_warning(self.viewer, self.ACTION) or "This may interrupt the guest."
+
     def notes(self) -> list[str]:
-        """Return a note on saved memory that is lost, or on the disks that a termination keeps."""
+        """Return notes on saved memory that is lost, or on what a termination does to each disk."""
         is_forced = self.ACTION in ("poweroff-hard", "undeploy-hard")
         if is_forced and stored_files.may_have_checkpoint(self.vm):
             return ["The saved memory is discarded. At its next start, the guest boots."]
         disks = self.vm.spec.vectors("DISK") if self.ACTION.startswith("terminate") else ()
-        kept = ", ".join(it["IMAGE"] for it in disks if it.get("PERSISTENT") == "YES")
-        return [f"Persistent disks stay on the Images page: {kept}."] if kept else []
+        deleted = []
+        kept = []
+        for disk in disks:
+            if disk.get("PERSISTENT") == "YES" and "IMAGE" in disk:
+                kept.append(disk["IMAGE"])
+            elif not is_cdrom(disk):
+                source = f"its copy of {disk['IMAGE']}" if "IMAGE" in disk else "volatile"
+                deleted.append(f"{disk.get('TARGET', 'a disk')} ({source})")
+        fates = {
+            "Disks that are deleted": deleted,
+            "Persistent disks stay on the Images page": kept,
+        }
+        return [f"{fate}: {', '.join(names)}." for fate, names in fates.items() if names]
 
     def call(self) -> ApiCall:
         """Build the ``one.vm.action`` call for this form's ``ACTION``."""
@@ -55,9 +72,8 @@ class _Action(VmForm):
 
 
 for _name in actions.names():
-    _title, _warning = _TEXTS.get(_name, (_name.capitalize(), "This may interrupt the guest."))
-    _facts = {"NAME": f"vm-{_name}", "ACTION": _name, "TITLE": _title, "WARNING": _warning}
-    type(_title, (_Action,), _facts)
+    _title = _TITLES.get(_name, _name.capitalize())
+    type(_title, (_Action,), {"NAME": f"vm-{_name}", "ACTION": _name, "TITLE": _title})
 
 
 class Retry(Form):

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from oned.console.forms.base import FORMS, ApiCall
 from oned.console.forms.fields import Field, Option, declared
 from oned.console.forms.vm_base import VmForm, as_vector, backup_datastore
+from oned.console.forms.vm_power import action_warning
 from oned.console.forms.vm_snapshots import disk_field
 from oned.resources.vms.attributes.schedules import BACKUP, NAME, SCHEMA, SNAPSHOT_ACTIONS
 from oned.resources.vms.schedules.model import End, Repeat
@@ -62,7 +63,8 @@ class Schedule(VmForm):
 
     def warning(self) -> str:
         """Return the chosen action's own warning, adapted to scheduling; "" if it has none."""
-        warning = FORMS[f"vm-{self.values['ACTION'] or _FIRST}"].WARNING
+        action = self.values["ACTION"] or _FIRST
+        warning = action_warning(self.viewer, action) or FORMS[f"vm-{action}"].WARNING
         return warning and f"At that time, nobody is asked again. {warning}"
 
     def notes(self) -> list[str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from textwrap import fill
+
 from oned.cli.declare import vm_options
 from oned.cli.declare.parameters import Argument, Choice, Flag, Option, Placeholder
 from oned.cli.declare.program import (
@@ -9,6 +11,7 @@ from oned.cli.declare.program import (
     On,
     create,
 )
+from oned.model.power_actions import POWER_ACTIONS
 
 _RECOVERIES = (
     Flag("", "--failure", "Treat the open operation as failed", 0),
@@ -23,18 +26,19 @@ _COPYING = (
     "\nthat pauses a guest with several disks briefly. The copy gets a new TPM, so disks that"
     "\nare sealed to the old one need their recovery key."
 )
-_FORCED_OFF = (
-    "\n\nA guest that has not shut down after SHUTDOWN_TIMEOUT (oned.conf; 180 seconds by default)"
-    "\nis forced off, and loses its unsaved data."
-)
+_TIMEOUT = "SHUTDOWN_TIMEOUT (oned.conf; 180 seconds by default)"
+_HELP_COLUMNS = 88
 
 
 def action(verb: str, description: str, done: str, hard: str = "") -> Command:
     """Declare the command ``verb``, which sends the action of that name to ``one.vm.action``.
 
     ``done`` is the success message that ``--verbose`` prints. If ``hard`` is not empty, the command
-    gets a ``--hard`` flag with that help text, which sends ``<verb>-hard`` instead.
+    gets a ``--hard`` flag with that help text, which sends ``<verb>-hard`` instead. The help of a
+    power action also says what the VM keeps.
     """
+    if verb in POWER_ACTIONS:
+        description += f"\n\n{fill(POWER_ACTIONS[verb].describe(_TIMEOUT), _HELP_COLUMNS)}"
     name = Flag("", "--hard", hard, f"{verb}-hard", verb) if hard else verb
     return Command(
         verb,
@@ -81,7 +85,7 @@ COMMANDS = (
     ),
     action(
         "poweroff",
-        "Shut VMs down. They keep their host, disks and addresses." + _FORCED_OFF,
+        "Shut VMs down.",
         "shutting down",
         hard="Do not wait for the guest; discard a suspended VM's memory",
     ),
@@ -89,7 +93,7 @@ COMMANDS = (
     action("stop", "Save the memory of VMs, and free their hosts.", "stopping"),
     action(
         "undeploy",
-        "Shut VMs down and free their hosts. They keep their disks and addresses." + _FORCED_OFF,
+        "Shut VMs down and free their hosts.",
         "undeploying",
         hard="Do not wait for the guest; discard a stopped VM's memory",
     ),
@@ -99,7 +103,7 @@ COMMANDS = (
     action("reboot", "Reboot VMs.", "rebooting", hard="Reset, without asking the guest"),
     action(
         "terminate",
-        "Shut VMs down and delete them. Only persistent images keep their data." + _FORCED_OFF,
+        "Shut VMs down and delete them.",
         "terminating",
         hard="Do not wait for the guest",
     ),
