@@ -62,11 +62,16 @@ def test_from_an_uploaded_iso_to_a_clone(cloud, zone, visit, tmp_path):
 
     tenant.go("vms/new", "No templates yet")
     page.get_by_role("link", name="Install from an ISO", exact=True).click()
+    tenant.answer("Name", "half-filled")
     with page.expect_file_chooser() as chooser:
         tenant.button("Upload an ISO").click()
     chooser.value.set_files(guests.installer())
     tenant.answer("Datastore", NAME, dialog)
     tenant.button("Upload").click()
+    iso = page.get_by_label("ISO image", exact=True)
+    expect(iso.locator("option:checked")).to_contain_text("installer")
+    expect(page.get_by_label("Name", exact=True)).to_have_value("half-filled")
+    tenant.go(f"images/{iso.input_value()}", "installer")
     page.get_by_role("link", name="Install a VM").click()
     tenant.answer("System", "Windows 11")
     expect(page.get_by_label("Disk size", exact=True)).to_have_value("64")

@@ -20,6 +20,7 @@ from oned.console import actions, compat, guards, outcomes, peers, submits
 from oned.console.assets import Assets
 from oned.console.cache import Cache
 from oned.console.changed_objects import Journal
+from oned.console.form_requests import FormRequests
 from oned.console.guards import PATH, json_response
 from oned.console.live import Pages
 from oned.console.logins import Logins
@@ -63,6 +64,7 @@ class Console:
         assets = Assets(settings.novnc)
         problems = problems or ProblemIndex(server.changes, feed)
         self._shared = Shared(journal, Cache(journal), peers.Survey(), assets, report, problems)
+        self._forms = FormRequests()
         self._logins = Logins(api)
         self._pages = Pages(api.services, self._shared)
         self._posts: dict[str, Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]] = {
@@ -153,15 +155,15 @@ class Console:
         """Respond with the posted form's fields and the result of its dry run."""
         viewer = await self._logins.viewer(request)
         filled = await guards.read_json(request, submits.Filled)
-        with viewer.services.disconnects.watch(request.protocol):
-            return json_response(await viewer.charged(submits.describe(viewer, filled)))
+        return json_response(await self._forms.preview(viewer, filled, request.protocol))
 
     async def _submit_form(self, request: web.BaseRequest) -> web.Response:
         """Carry out the posted form, try to catch up with the leader, and respond with the
         result.
         """
         viewer = await self._logins.viewer(request)
-        result = await submits.carry_out(viewer, await guards.read_json(request, submits.Submit))
+        submit = await guards.read_json(request, submits.Submit)
+        result = await self._forms.submit(viewer, submit, request.protocol)
         with suppress(StorageError):
             await catch_up(self._api)  # The page will next show the changed object.
         return json_response(result)

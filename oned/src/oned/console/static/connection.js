@@ -6,15 +6,15 @@ const PATIENT_ATTEMPT_MS = 2000; // after half a minute without a server
 const OPEN_MS = 3000;
 const [LOGGED_OUT, TOO_MANY] = [4401, 4429];
 
-/** Send a request. The status is 0 if no answer of the console has arrived. */
-export async function request(method, path, body, timeoutMs = 30000) {
+/** Send a request. The status is 0 if no answer of the console has arrived. A `signal` replaces the timeout. */
+export async function request(method, path, body, timeoutMs = 30000, signal = AbortSignal.timeout(timeoutMs)) {
   try {
     const response = await fetch(path, {
       method,
       body: JSON.stringify(body),
       headers: { "Content-Type": "application/json", "X-OneZone-Console": "1" },
       cache: "no-store",
-      signal: AbortSignal.timeout(timeoutMs),
+      signal,
     });
     return { ...(await response.json()), status: response.status, ok: response.ok };
   } catch {
@@ -42,6 +42,7 @@ class Live {
   #socket = null;
   #deadline = 0;
   #lostAt = Date.now();
+  #openedAt = 0;
   #triedAt = 0;
   #offset = 0;
   #logins = 0;
@@ -56,6 +57,9 @@ class Live {
 
   /** Seconds since the epoch by the server's clock; up to a second early, and never late. */
   now = () => Math.floor((Date.now() + this.#offset) / 1000);
+
+  /** Whether heartbeats arrive, and have not stopped since this value of Date.now(). */
+  isOpenSince = (time) => this.state === "open" && this.#openedAt <= time;
 
   /** Follow the account and these views, and no others. A changed query keeps its old answer until the new one. */
   want(views) {
@@ -127,6 +131,7 @@ class Live {
       if (this.#wanted.get(name)?.key !== message.key) return;
       this.answers[name] = message;
     } else {
+      if (this.state !== "open") this.#openedAt = Date.now();
       const isNew = this.state !== "open" || this.isCurrent !== message.is_current;
       Object.assign(this, { state: "open", isCurrent: message.is_current, level: message.level, refusal: "" });
       this.#offset = message.now * 1000 - Date.now();

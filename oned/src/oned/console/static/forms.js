@@ -5,11 +5,15 @@ import { live, request } from "./connection.js";
 import { drawConflict, drawField, valueOf } from "./controls.js";
 import { h, patch } from "./dom.js";
 import { MB, bytes, count } from "./format.js";
+import { CHECKING, SLOW_MS, isUnreachable, requestPreview, withWaitingDialog } from "./previews.js";
 import { meter } from "./widgets.js";
 
 const TYPING_MS = 250;
 const DOUBLE_CLICK_MS = 500;
+/** A refused form is checked again after a pause, which grows while the refusal lasts. */
 const RECHECK_MS = 2000;
+const RECHECK_MAX_MS = 15000;
+const RECHECK_GROWTH = 1.2;
 const RESEND_PAUSE_MS = 400;
 const ANSWER_MS = 15000;
 /** After this long nothing is sent again: nobody expects a VM to stop minutes after the click. */
@@ -19,18 +23,15 @@ const INQUIRY_MS = 600000;
 const SEEN_LEVEL = 6;
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-const isUnreachable = ({ status }) => status === 0 || status === 503;
 const filled = ({ form, id, item, values = {}, seen }) => ({
   form, id, item,
   values: Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)])),
   seen: live.level >= SEEN_LEVEL ? seen : undefined,
 });
 
-/** Resolves to a form's title, fields, warning, notes and quotas, and its refusal if it has one. */
-export async function describe(target) {
-  const started = Date.now();
-  let answer;
-  while (isUnreachable((answer = await request("POST", "form", filled(target), 3000))) && Date.now() - started < RESEND_MS) await pause(RESEND_PAUSE_MS);
+/** Resolves to a form's title, fields, warning, notes and quotas, and its refusal if it has one. It gives up once `isWanted()` is false. */
+export async function describe(target, isWanted = () => true) {
+  const answer = await requestPreview(filled(target), isWanted);
   return answer.ok ? answer : { title: "Not available", fields: [], notes: [], quotas: [], isMissing: true, refusal: { text: answer.error } };
 }
 
@@ -87,7 +88,13 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
   /** What each field showed when the user first changed it; and of stored fields, what the user knows the object to have. */
   const [touched, seen] = [new Map(), new Map()];
   let [shown, refusal, status, answered] = [described, described.refusal, "", target];
-  let [isSending, isOutdated, asked, typing] = [false, false, 0, 0];
+  let [isSending, isOutdated, typing, recheck] = [false, false, 0, 0];
+  /** The promise of the refresh in flight, or null. */
+  let refreshing = null;
+  let isSlow = false;
+  /** Why the last refresh got no preview, or "". */
+  let previewError = "";
+  const isOpen = () => element.isConnected;
   const title = () => [shown.title, subject].filter(Boolean).join(": ");
   const values = (fields) => Object.fromEntries(fields.map((it) => [it.name, valueOf(element, it)]));
   const isStale = ({ name, value }) => seen.has(name) && seen.get(name) !== value;
@@ -125,27 +132,63 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
       warning && !isBlocked && h(visible.length ? "p.callout.warn" : "p", { id: `${prefix}-warning`, "data-key": "warning" }, warning),
       !isBlocked && notes.map((note) => h("p.callout.info", { "data-key": "note" }, note)),
       quotas.length > 0 && h("section.quota", h("h3", "Quota that this uses"), h("ul", quotas.map(quota))),
-      h("p.problem", { id: `${prefix}-problem`, "data-key": "problem", role: "alert" }, !blamed && refusal?.text),
-      h("p.muted.status", { "data-key": "status", role: "status" }, status),
+      h("p.problem", { id: `${prefix}-problem`, "data-key": "problem", role: "alert" }, previewError || (!blamed && refusal?.text)),
+      h("p.muted.status", { "data-key": "status", role: "status" }, isSlow ? CHECKING : status),
       h("div.buttons", { "data-key": "buttons" },
         cancel && h("button", { type: "button", autofocus: !visible.length, onclick: cancel, ...explained }, isBlocked || isSending ? "Close" : "Cancel"),
         !isBlocked && h(`button.${warning ? "danger" : "primary"}`, { "aria-disabled": isSending && "true", ...explained }, shown.title)));
   }
 
-  async function refresh() {
-    const mine = ++asked;
+  /** Resolves once the preview fits the present answers, or has failed. A request in flight is awaited first. */
+  function refresh(recheckMs = RECHECK_MS) {
+    isOutdated = true;
+    refreshing ??= refreshUntilCurrent().finally(() => {
+      refreshing = null;
+      scheduleRecheck(recheckMs);
+    });
+    return refreshing;
+  }
+
+  async function refreshUntilCurrent() {
+    const sign = setTimeout(() => {
+      isSlow = true;
+      draw();
+    }, SLOW_MS);
+    while (isOutdated && isOpen()) {
+      clearTimeout(typing);
+      isOutdated = false;
+      await loadPreview();
+    }
+    clearTimeout(sign);
+    isSlow = false;
+    draw();
+  }
+
+  /** Refresh after a pause if the form is refused: the obstacle may pass, as when the VM's last operation ends. */
+  function scheduleRecheck(pauseMs) {
+    clearTimeout(recheck);
+    recheck = setTimeout(() => {
+      if (!isOpen() || refreshing) return;
+      const mayPass = previewError || (refusal && refusal === shown.refusal && !refusal.field);
+      if (mayPass && !isSending && !document.hidden && live.state === "open") refresh(Math.min(RECHECK_GROWTH * pauseMs, RECHECK_MAX_MS));
+      else scheduleRecheck(RECHECK_MS);
+    }, pauseMs);
+  }
+
+  /** Request the preview of the present answers, and keep it unless they have changed meanwhile. */
+  async function loadPreview() {
     const given = values(shown.fields.filter((it) => touched.has(it.name) && it.control !== "password"));
     const question = { ...target, values: { ...target.values, ...given }, seen: Object.fromEntries(seen) };
-    const answer = await describe(question);
+    const answer = await describe(question, isOpen);
     // A field's value also follows the user's other answers, such as a quota's datastore. Asking with the former ones tells which it was.
     const moved = answer.fields.filter((it) => isStale(it) && !shown.fields.some((old) => old.name === it.name && isStale(old)));
-    const former = moved.length ? (await describe(answered)).fields : [];
-    if (mine !== asked || answer.isMissing) return;
+    const former = moved.length ? (await describe(answered, isOpen)).fields : [];
+    previewError = answer.isMissing ? answer.refusal.text : "";
+    if (isOutdated || answer.isMissing) return;
     for (const { name, value } of moved) if (former.some((it) => it.name === name && !isStale(it))) seen.set(name, value);
-    [refusal, isOutdated, answered] = [answer.refusal, false, question];
+    [refusal, answered] = [answer.refusal, question];
     if (answer.fields.length || !shown.fields.length) shown = answer; // A passing refusal must not take away what was typed.
     for (const name of touched.keys()) if (!shown.fields.some((it) => it.name === name)) forget(name);
-    draw();
   }
 
   element.addEventListener("input", ({ target: { name, tagName, type } }) => {
@@ -166,8 +209,9 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     isSending = true;
     const wasHarmless = !shown.warning;
     // The last change may bring other fields, or a warning to read first.
-    if (isOutdated || (seen.size && live.level < SEEN_LEVEL)) await refresh();
-    if (!element.isConnected || (wasHarmless && shown.warning) || shown.fields.some(isStale)) {
+    if (isOutdated || previewError || (seen.size && live.level < SEEN_LEVEL)) refresh();
+    await refreshing;
+    if (!element.isConnected || previewError || (wasHarmless && shown.warning) || shown.fields.some(isStale)) {
       isSending = false;
       draw();
       return element.querySelector("[aria-invalid]")?.focus();
@@ -194,12 +238,7 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     else element.querySelector("[aria-invalid]")?.focus();
   });
 
-  // What stands in the way may pass, as when the VM's last operation ends.
-  const watch = setInterval(() => {
-    if (!element.isConnected) clearInterval(watch);
-    else if (refusal && refusal === shown.refusal && !refusal.field && !isSending && live.state === "open") refresh();
-  }, RECHECK_MS);
-
+  scheduleRecheck(RECHECK_MS);
   draw();
   return element;
 }
@@ -215,7 +254,11 @@ export async function openForm(target, { subject, done, prepare } = {}) {
   const key = JSON.stringify(target);
   if (opening.has(key)) return null;
   opening.add(key);
-  const described = await describe(target);
+  const described = await withWaitingDialog(subject || "Please wait", (isWanted) => describe(target, isWanted));
+  if (!described) {
+    opening.delete(key);
+    return null;
+  }
   const title = [described.title, subject].filter(Boolean).join(": ");
   if (!described.fields.length && !described.warning && !described.refusal && !described.notes.length) {
     setTimeout(() => opening.delete(key), DOUBLE_CLICK_MS);
@@ -249,6 +292,6 @@ export function pageForm(page, target, { subject, done }) {
   const key = JSON.stringify(target);
   if (page.has.form?.isConnected && page.has.form.dataset.key === key) return h("div", { "data-key": key, "data-foreign": true });
   const holder = (page.has.form = h("div", { "data-key": key, "data-foreign": true }, h("p.muted", "Loading…")));
-  describe(target).then((described) => holder.replaceChildren(mount(target, described, { subject, ended: done })));
+  describe(target, () => holder.isConnected).then((described) => holder.replaceChildren(mount(target, described, { subject, ended: done })));
   return holder;
 }

@@ -91,7 +91,7 @@ async function actOn(vms, form, label, accepted) {
   dialog.showModal();
   await forEach(vms, async (vm) => {
     if (!dialog.open) return;
-    const described = await describe({ form, id: vm.id });
+    const described = await describe({ form, id: vm.id }, () => dialog.open);
     warning ||= described.warning ?? "";
     set(vm, ...(described.refusal ? ["warn", "Skipped", described.refusal.text] : ["plain", "Ready", described.notes.join(" ")]));
   });

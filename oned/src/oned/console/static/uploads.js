@@ -26,8 +26,11 @@ function chooseFile(chosen) {
   input.click();
 }
 
-/** Ask for a file and its image's settings, create the image, and send the file. */
-export const uploadImage = () => chooseFile((file) => {
+/**
+ * Ask for a file and its image's settings, create the image, send the file, and open the image's page.
+ * With `ready`, the present page stays, and `ready(id)` is called once the image can be used.
+ */
+export const uploadImage = (ready) => chooseFile((file) => {
   const name = file.name.replace(/(\.(qcow2|img|raw|iso|vmdk|vhdx?|vdi|ova|gz|xz|bz2|zst))+$/i, "");
   const values = { NAME: name, TYPE: /\.iso$/i.test(file.name) ? "CDROM" : "OS", PATH: file.name, UPLOAD_BYTES: file.size };
   let checksum;
@@ -36,8 +39,8 @@ export const uploadImage = () => chooseFile((file) => {
     return checksum && { SHA256: checksum };
   };
   const done = ({ id }) => {
-    send(id, file);
-    location.hash = `#/images/${id}`;
+    send(id, file, ready);
+    if (!ready) location.hash = `#/images/${id}`;
   };
   openForm({ form: "image-upload", values }, { subject: `${file.name}, ${bytes(file.size)}`, prepare, done });
 });
@@ -129,7 +132,7 @@ async function verdict(id, signal, isWanted) {
   return null;
 }
 
-async function send(id, file) {
+async function send(id, file, ready) {
   const [title, cancelling, tray] = [`Upload: ${file.name}`, new AbortController(), h("div.notice.info.upload")];
   const show = (done, detail) => patch(tray,
     h("div", h("strong", title),
@@ -153,5 +156,8 @@ async function send(id, file) {
   else if (!image) notice("info", title, ["The datastore still checks the file. ", page, " will show the result."]);
   else if (image.error) notice("bad", title, "The image is deleted, or no longer yours.");
   else if (image.data.group === "error") notice("bad", title, image.data.error, [page, " lets you delete the image."]);
-  else notice("good", title, "The image is ready.");
+  else {
+    notice("good", title, "The image is ready.");
+    ready?.(id);
+  }
 }

@@ -8,15 +8,25 @@ import { card, heading, link, listQuery, named, pager, searchBox } from "../widg
 
 const idIn = (text) => (/^\d{1,9}$/.test(text) ? Number(text) : null);
 
+/** Choose an object that the field may not list yet. The form's next preview brings its name. */
+function chooseNew(select, id) {
+  select.append(h("option", { value: id, "data-key": id }));
+  select.value = id;
+  select.dispatchEvent(new Event("input", { bubbles: true }));
+}
+
 /** The form's answer "a new group" opens the dialog for one, and is then replaced by that group. */
 async function addGroup({ target: select }) {
   if (select.name !== "SECURITY_GROUP" || select.value !== "new") return;
   const answer = await openForm({ form: "secgroup-create-ssh" });
-  if (!answer?.ok) return;
-  select.append(h("option", { value: answer.id, "data-key": answer.id }));
-  select.value = answer.id;
-  select.dispatchEvent(new Event("input", { bubbles: true }));
+  if (answer?.ok) chooseNew(select, answer.id);
 }
+
+/** Upload an ISO while the form stays as it is, and choose the ISO once it is ready. */
+const uploadIso = () => uploadImage((id) => {
+  const select = document.querySelector(".creation [name=IMAGE_ID]");
+  if (select) chooseNew(select, id);
+});
 
 function settings(page, target, tab = "") {
   const done = ({ id }) => page.path === location.hash.slice(2).split("?")[0] && (location.hash = `#/vms/${id}${tab}`);
@@ -28,7 +38,7 @@ function fromIso(page) {
   return [
     card("ISO",
       h("p", "The VM gets an empty disk, boots the ISO, and opens at its screen. Once a system is on the disk, it boots that instead."),
-      page.account.may_create.includes("images") && h("div", h("button", { onclick: uploadImage }, "Upload an ISO"))),
+      page.account.may_create.includes("images") && h("div", h("button", { onclick: uploadIso }, "Upload an ISO"))),
     settings(page, { form: "vm-install", values }, "/screen"),
   ];
 }

@@ -31,7 +31,7 @@ export const backupColumns = (page) => ({
 export const images = listPage("images", {
   title: "Images",
   columns: imageColumns,
-  buttons: () => [addButton("Add empty image", "image-create", "images", ""), addButton("Download from a URL", "image-download", "images", ""), h("button.primary", { onclick: uploadImage }, "Upload image")],
+  buttons: () => [addButton("Add empty image", "image-create", "images", ""), addButton("Download from a URL", "image-download", "images", ""), h("button.primary", { onclick: () => uploadImage() }, "Upload image")],
   advice: ["Upload a disk or an ISO, or take one from the ", link("apps", "marketplace"), "."],
 });
 

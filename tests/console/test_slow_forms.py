@@ -1,0 +1,66 @@
+"""A form has one request in flight, waits for a slow server, and leaves a frozen one."""
+
+from __future__ import annotations
+
+import signal
+
+import pytest
+from playwright.sync_api import expect
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
+
+CHECKING = "Checking what this would do…"
+
+
+def is_preview(request):
+    return request.url.endswith("/form")
+
+
+def test_a_slow_preview_is_awaited_and_ends_with_its_dialog(demo, visit):
+    admin = visit(demo.url, demo.session)
+    page = admin.page
+    dialog = page.get_by_role("dialog")
+    held = []
+    admin.go("hosts", "Hosts")
+    page.route("**/form", lambda route: held.append(route))  # noqa: PLW0108 - it takes no built-in
+
+    admin.button("Add host").click()
+    admin.sees(CHECKING, "dialog")
+    page.wait_for_timeout(3500)
+    assert len(held) == 1
+    held.pop().continue_()
+
+    admin.answer("Name", "a", dialog)
+    admin.sees(CHECKING, "dialog")
+    for name in ("ab", "abc"):
+        admin.answer("Name", name, dialog)
+        page.wait_for_timeout(400)
+    assert len(held) == 1
+    with page.expect_request(is_preview) as following:
+        held.pop().continue_()
+    assert following.value.post_data_json["values"] == {"NAME": "abc"}
+    admin.inspect("dialog-checking")
+    with page.expect_event("requestfailed", is_preview):
+        admin.button("Cancel").click()
+
+    admin.button("Add host").click()
+    admin.sees(CHECKING, "dialog")
+    admin.inspect("dialog-waiting")
+    with page.expect_event("requestfailed", is_preview):
+        admin.button("Cancel").click()
+    requests = len(held)
+    page.wait_for_timeout(2500)
+    assert len(held) == requests
+    expect(dialog).to_have_count(0)
+
+
+def test_a_form_opens_although_its_server_freezes(demo, visit):
+    admin = visit(demo.url, demo.session)
+    admin.go("hosts", "Hosts")
+    leader = demo.leader()
+    demo.send(signal.SIGSTOP, leader)
+    try:
+        admin.button("Add host").click()
+        admin.sees("Hypervisor", "dialog")
+    finally:
+        demo.send(signal.SIGCONT, leader)
