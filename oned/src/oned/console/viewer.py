@@ -79,6 +79,9 @@ async def catch_up(api: Internals, seconds: float = CATCH_UP_SECONDS) -> bool:
 class Viewer:
     """Calls API methods as the holder of a ticket.
 
+    Attributes:
+        last_answer: the full answer to the last successful ``write``, which returns only an ID.
+
     Raises:
         LoggedOut: the ticket is not valid. Every use checks it again.
     """
@@ -90,6 +93,7 @@ class Viewer:
         self.api = api
         self.services = api.services
         self.ticket = ticket
+        self.last_answer: object = None
         self._address = address
         self._checked: tuple[Hashable, Caller] | None = None
         self.uid, self.payer = self.caller.uid, Payer.of(self.caller)
@@ -243,4 +247,5 @@ class Viewer:
             raise Failure(
                 Code(code), text, kind=answer.kind, attribute=answer.attribute, reason=answer.reason
             )
+        self.last_answer = result
         return receipts.first_id(result)

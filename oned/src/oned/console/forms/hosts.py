@@ -9,9 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from oned.console import messages
 from oned.console.forms import flushes
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.fields import Field, options_of
+from oned.console.viewer import parse
+from oned.model.calls import wording
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.resources.hosts.model import DRIVERS
 from oned.template import types
@@ -83,6 +86,19 @@ class Check(Form):
     def call(self) -> ApiCall:
         """Build the ``one.host.check`` call, which checks the host for problems immediately."""
         return ApiCall("one.host.check", self.id)
+
+    async def follow_up(self, answer: int, send: Send) -> list[str]:  # noqa: ARG002
+        """Return notes that count the problems and name the skipped tests; none if all passed."""
+        if not isinstance(self.viewer.last_answer, str):  # A receipt keeps only an ID.
+            return ["The report was lost. Check again to see whether any test is skipped."]
+        report = parse(self.viewer.last_answer)
+        count = len(report.findall("FINDINGS/FINDING"))
+        summary = f"{count or 'No'} {'problem' if count == 1 else 'problems'} found."
+        skipped = [
+            wording.sentence(messages.plain(f"Not checked: {entry.text}"))
+            for entry in report.iterfind("SKIPPED/TEXT")
+        ]
+        return [summary, *skipped] if count or skipped else []
 
 
 class Flush(Disable):

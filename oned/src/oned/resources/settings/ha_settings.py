@@ -94,6 +94,10 @@ def check_host(call: Call, new: Template, old: Template) -> None:
         raise internal_error(f"FENCE_OPTIONS has more than {_OPTIONS_MAX} items")
     for name, value in options.items():
         if _REFUSED_OPTION.fullmatch(name.replace("-", "_")):
-            raise internal_error(f"FENCE_OPTIONS must not have {name}")
+            raise internal_error(
+                f"FENCE_OPTIONS must not have {name}",
+                attribute="FENCE_OPTIONS",
+                reason=f"The option {name.lower()} is not allowed",
+            )
         if value and _LINE.read(value, None) is None:
             raise internal_error(f"FENCE_OPTIONS/{name} must be one line of at most 1024 bytes")

@@ -1,0 +1,175 @@
+"""Console views that say which VMs would restart if their host failed, and why others would not.
+
+A VM's *outlook* is that prediction, and a *forecast* has the outlooks of one host's running VMs.
+Both depend on hosts, clusters and other users' VMs, so only administrators get them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+
+from oned.config.kinds import HA_POLICY
+from oned.console import messages
+from oned.console.forecasts import Forecast, group_of, zone_version
+from oned.console.views.base import Json, Paced
+from oned.model.access.permissions import Right
+from oned.model.calls import wording
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Code, Failure
+from oned.resources.clusters import Cluster
+from oned.resources.reactions.fencing.forecast import Outlook
+from oned.resources.vms.ha import policy
+from oned.resources.vms.lifecycle import store
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler.offers import stored_ids
+
+POLICIES = {
+    policy.NONE: "Wait for the host",
+    policy.RESTART: "Restart on another host",
+    policy.RECREATE: "Restart, or recreate if its disks are local",
+}
+"""The label of each HA_POLICY."""
+INHERITED = "The cluster's default"
+
+_GROUPS = ("blocked", "unprotected", "protected")
+
+
+def storage_obstacle(call: Call, vm: Vm) -> str:
+    """Return why a VM's files keep it on its host, or "" if they do not or it has no host.
+
+    Only a VM's own RECREATE policy overcomes local files here, so the answer does not reveal the
+    cluster's policy.
+    """
+    if not vm.lifecycle_state.is_on_host:
+        return ""
+    run = store.load(Draft(call), vm)
+    return "" if _own_policy(vm) and policy.may_recreate(run) else policy.obstacle(run)
+
+
+def _own_policy(vm: Vm) -> str:
+    """Return the VM's own HA_POLICY, or "" if it inherits one."""
+    return HA_POLICY.read(vm.template.get("HA_POLICY"), "")
+
+
+def _describe(outlook: Outlook) -> Json:
+    """Return an outlook's group, policy and reasons as pages show them."""
+    return {
+        "group": group_of(outlook),
+        "policy": POLICIES[outlook.policy],
+        "is_recreated": outlook.is_recreated,
+        "reasons": [
+            {"cause": cause, "text": wording.sentence(messages.plain(reason))}
+            for cause, reason in outlook.obstacles.items()
+        ],
+    }
+
+
+class VmAvailabilityView(Paced):
+    """What happens to the VM ``query.id`` if its host fails."""
+
+    SECONDS = 10
+
+    def changes(self) -> Hashable:
+        """Return a value that changes with the zone's VMs, hosts and settings."""
+        return zone_version(self.viewer)
+
+    def stamp(self) -> Hashable:
+        """Return a value that changes at once with the VM, and periodically with the zone."""
+        return super().stamp(), self.shared.journal.of(Vm.KIND.table, self.query.id)
+
+    async def read(self) -> Json:
+        """Return the VM's ``policy``, and the ``reasons`` against a restart.
+
+        Only an administrator gets the full outlook of a running VM, which has a ``group``.
+        Otherwise the answer follows from the VM alone.
+        """
+        call = self.viewer.call()
+        vm = call.load_authorized(Vm, self.query.id, Right.USE, lock=False)
+        own = _own_policy(vm)
+        if call.caller.is_admin and vm.lifecycle_state.is_on_host:
+            if outlook := await self.shared.forecasts.of_vm(self.viewer, self.shared.journal, vm):
+                return _describe(outlook) | {"is_inherited": not own}
+            vm = call.load(Vm, vm.oid)  # It may have left its host meanwhile.
+        reason = storage_obstacle(call, vm)
+        reasons = [{"cause": "storage", "text": wording.sentence(reason)}] if reason else []
+        return {"policy": POLICIES.get(own, INHERITED), "reasons": reasons}
+
+
+class AvailabilityCountsView(Paced):
+    """How many of the running VMs of the zone, or of the host ``query.host``, would restart."""
+
+    SECONDS = 10
+
+    def changes(self) -> Hashable:
+        """Return a value that changes with the zone's VMs, hosts and settings."""
+        return zone_version(self.viewer)
+
+    def stamp(self) -> Hashable:
+        """Return a value that changes periodically with the zone, and at once with the host."""
+        return super().stamp(), self.shared.journal.of("host_pool", self.query.host)
+
+    async def read(self) -> Json:
+        """Return the ``counts`` of the VMs by group."""
+        forecasts = await self._forecasts()
+        counts = {name: sum(forecast.counts[name] for forecast in forecasts) for name in _GROUPS}
+        return {"counts": counts}
+
+    async def _forecasts(self) -> list[Forecast]:
+        """Return the queried hosts' forecasts. Raise ``Failure`` unless an administrator asks."""
+        if not self.viewer.caller.is_admin:
+            raise Failure(Code.AUTHORIZATION, "Only administrators may see this page")
+        return await self.shared.forecasts.of_hosts(
+            self.viewer, self.shared.journal, self.query.host
+        )
+
+
+class AvailabilityView(AvailabilityCountsView):
+    """The running VMs with their outlooks, those that would not restart first."""
+
+    SECONDS = 2
+
+    async def read(self) -> Json:
+        """Return a page of the VMs that match the query, and the clusters' default policies.
+
+        ``is_outdated`` says that some outlooks do not reflect the zone's latest changes yet.
+        """
+        query = self.query
+        version = zone_version(self.viewer)
+        forecasts = await self._forecasts()
+        search = query.search.strip().lower()
+        groups: dict[str, list[tuple[int, Forecast]]] = {name: [] for name in _GROUPS}
+        for forecast in forecasts:
+            takes_all = search in forecast.host.name.lower()
+            for oid, outlook in forecast.outlooks.items():
+                if takes_all or search in outlook.name.lower() or search.lstrip("#") == str(oid):
+                    groups[group_of(outlook)].append((oid, forecast))
+        matching = [vm for name in _GROUPS if query.group in ("", name) for vm in groups[name]]
+        return {
+            "counts": {name: len(vms) for name, vms in groups.items()},
+            "total": len(matching),
+            "rows": [_row(*vm) for vm in matching[query.offset : query.offset + query.limit]],
+            "clusters": self._clusters(),
+            "is_outdated": any(forecast.version != version for forecast in forecasts),
+        }
+
+    def _clusters(self) -> list[Json]:
+        """Return the ID, name and default policy of each cluster that has hosts."""
+        call = self.viewer.call()
+        clusters = (call.view(Cluster, oid) for oid in stored_ids(call, Cluster.KIND))
+        return [
+            {
+                "id": cluster.oid,
+                "name": cluster.name,
+                "policy": POLICIES[policy.of_cluster(call, cluster.oid)],
+            }
+            for cluster in clusters
+            if cluster.hosts
+        ]
+
+
+def _row(oid: int, forecast: Forecast) -> Json:
+    """Return the list's row for the VM ``oid`` of a forecast."""
+    outlook = forecast.outlooks[oid]
+    where = {"host": forecast.host.name, "host_id": forecast.host.oid}
+    return {"id": oid, "name": outlook.name} | where | _describe(outlook)
