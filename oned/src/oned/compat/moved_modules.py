@@ -172,6 +172,7 @@ MODULES = {
     "oned.commands.vm_values": "oned.cli.declare.vm_values",
     "oned.console.journal": "oned.console.changed_objects",
     "oned.console.plain": "oned.model.calls.wording",
+    "oned.console.ssh_keys": "oned.template.ssh_keys",
     "oned.controller.accounting_repair": "oned.compat.accounting",
     "oned.controller.fencer": "oned.controller.host_fencing",
     "oned.controller.migrator": "oned.controller.data_migrations",

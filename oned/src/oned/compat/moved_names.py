@@ -96,6 +96,7 @@ NAMES = {
     "oned.cli.toolkit.resource:print_document": "oned.cli.toolkit.documents:print_document",
     "oned.config.kinds:YesNo": "oned.template.types:Boolean",
     "oned.console.forms.vm_base:OF_NETWORKS": "oned.compat.retired:OF_NETWORKS",
+    "oned.console.forms.vm_new:unfiltered": "oned.compat.console_forms:unfiltered",
     "oned.console.peers:PATH": "oned.console.compat:PATH",
     "oned.console.problems:FLAPPING_ELECTIONS": "oned.fitness.conditions:FLAPPING_ELECTIONS",
     "oned.console.problems:FLAPPING_SECONDS": "oned.fitness.conditions:FLAPPING_SECONDS",

@@ -5,9 +5,11 @@ A *noun* is an object type as audit records spell it, such as "vm" or "vnet".
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Mapping
 from functools import cache
 from typing import Any
+from unicodedata import normalize
 
 from oned.console.viewer import Viewer
 from oned.model.audit import comparing
@@ -26,6 +28,31 @@ def kinds() -> dict[str, Kind]:
     return {comparing.type_of(model.KIND): model.KIND for model in MODELS.values()}
 
 
+def distinct_labels(objects: Iterable[tuple[int, str, str]]) -> dict[int, str]:
+    """Return a label by ID for each ``(id, name, owner)``, such that no two look the same.
+
+    A unique name is its own label. Namesakes get their owner, and their ID if that is not enough.
+    """
+    entries = {oid: (name, owner) for oid, name, owner in objects}
+    labels = {oid: name for oid, (name, _) in entries.items()}
+    for oid in _lookalikes(labels):
+        labels[oid] = " · ".join(filter(None, entries[oid]))
+    numbered = labels | {oid: f"{labels[oid]} · #{oid}" for oid in _lookalikes(labels)}
+    if _lookalikes(numbered):  # A name imitates another object's label.
+        return {oid: f"{label} · #{oid}" for oid, label in labels.items()}
+    return numbered
+
+
+def _lookalikes(labels: Mapping[int, str]) -> list[int]:
+    """Return the IDs whose label equals another, ignoring case, spaces and invisible characters."""
+    shapes = {
+        oid: "".join(filter(str.isprintable, normalize("NFKC", label).casefold())).replace(" ", "")
+        for oid, label in labels.items()
+    }
+    counts = Counter(shapes.values())
+    return [oid for oid, shape in shapes.items() if counts[shape] > 1]
+
+
 class Names:
     """Looks up the names that one user may see. It caches their rights, so use it for one read."""
 
@@ -38,17 +65,30 @@ class Names:
         names = self._select(noun, "name", "oid = ?", oid) if noun in kinds() else ()
         return str(names[0]) if names else None
 
+    def labels(self, noun: str, ids: Iterable[int]) -> dict[int, str]:
+        """Return ``distinct_labels`` for those of the objects that exist and the user may see."""
+        names = {oid: name for oid in dict.fromkeys(ids) if (name := self.of(noun, oid))}
+        if not _lookalikes(names):
+            return names
+        owner = f"(SELECT name FROM user_pool AS o WHERE o.oid = {kinds()[noun].table}.uid)"  # noqa: S608
+        return distinct_labels(
+            (oid, name, self._select(noun, owner, "oid = ?", oid)[0] or "")
+            for oid, name in names.items()
+        )
+
     def add(self, rows: Iterable[dict[str, Any]], **nouns: str) -> None:
-        """Add the names of referenced objects to the rows, in place.
+        """Add the ``labels`` of referenced objects to the rows, in place.
 
         Each argument ``field=noun`` sets ``row["field_name"]`` from the ID in ``row["field"]``.
         Rows without such an ID are skipped. The name is None if the object is missing or not
         visible.
         """
-        for row in rows:
-            for field, noun in nouns.items():
-                if (oid := row.get(field)) not in {None, ""}:
-                    row[f"{field}_name"] = self.of(noun, oid)
+        rows = list(rows)
+        for field, noun in nouns.items():
+            referring = [row for row in rows if row.get(field) not in {None, ""}]
+            labels = self.labels(noun, (row[field] for row in referring))
+            for row in referring:
+                row[f"{field}_name"] = labels.get(row[field])
 
     async def find(self, noun: str, name: str) -> list[int]:
         """Return the IDs of up to ``NAMESAKES_MAX`` visible objects of this name, newest first.

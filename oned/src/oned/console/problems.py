@@ -95,8 +95,9 @@ async def of_objects(
             continue
         visible = await names.visible(first.noun, [entry.oid for entry in objects])
         visible_entries = [entry for entry in objects if entry.oid in visible]
+        labels = names.labels(first.noun, (entry.oid for entry in visible_entries[:NAMED]))
         for entry in visible_entries[:NAMED]:
-            name = names.of(entry.noun, entry.oid) or f"#{entry.oid}"
+            name = labels.get(entry.oid) or f"#{entry.oid}"
             items.append(
                 _item(entry, f"{page}/{entry.oid}", name)
                 if page

@@ -13,6 +13,7 @@ types         parse single values; ``ranks`` and ``user_inputs`` parse two speci
 schema        validates entire templates; ``warnings`` carries the resulting warnings to clients
 apps          builds templates from marketplace apps
 cpu_models    ranks the CPU models that hosts report, for the server and the command lines
+ssh_keys      parses public SSH keys
 compat        the size limit for objects that were stored above it
 """
 

@@ -7,6 +7,7 @@ handler validates it, first in a *dry run* that commits nothing. Before the subm
 
 - ``base`` is the interface of a form, and ``fields`` has its fields.
 - ``dry_runs`` runs a call without committing it, for its refusal, warnings and use of quotas.
+- ``results`` describes the VMs and templates that it would leave, and ``exposure`` their traffic.
 - ``common``, ``owners`` and ``sharing`` have forms for several kinds of objects.
 - ``dependencies``, ``flushes`` and ``subnets`` support the forms for sharing, hosts and networks.
 - The ``vm_*`` modules are about VMs, and each other module has the forms for the objects in its

@@ -14,7 +14,6 @@ from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from oned.api.logins.authenticator import TooManyGuesses
-from oned.console import ssh_keys
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of
@@ -31,7 +30,7 @@ from oned.model.calls.failures import action_error
 from oned.model.common.verbs import APPEND
 from oned.resources.accounts.groups import creation_rule
 from oned.resources.usage.accounting import showback
-from oned.template import Template, Vector, types
+from oned.template import Template, Vector, ssh_keys, types
 
 _KEY = "SSH_PUBLIC_KEY"
 _MANAGED = "VM_MANAGE_OPERATIONS"

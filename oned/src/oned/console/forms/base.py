@@ -50,6 +50,8 @@ class Form:
         WARNING: the text that the user must accept first, if the action stops or destroys anything.
         REHEARSES: whether the preview includes a dry run. Any server must be able to run that
             cheaply.
+        SHOWS_RESULT: whether the preview describes the VM even if the call changes nothing that
+            ``results`` shows.
         EDITS: whether the defaults of its fields are the current values of the object ``oid``. See
             ``stored``. Turn it off if they are proposals that vary, such as a time or a host.
         ID_OF: the kind of object that ``oid`` is, for the audit trail, unless NAME begins with it.
@@ -62,6 +64,7 @@ class Form:
     TITLE: ClassVar[str]
     WARNING: ClassVar[str] = ""
     REHEARSES: ClassVar[bool] = True
+    SHOWS_RESULT: ClassVar[bool] = False
     EDITS: ClassVar[bool] = True
     ID_OF: ClassVar[str] = ""
     VECTOR: ClassVar[str] = ""

@@ -10,8 +10,10 @@ from contextlib import suppress
 from itertools import islice
 from typing import NamedTuple
 
+from oned.console.names import distinct_labels
 from oned.model.access.permissions import Right
 from oned.model.calls import wording
+from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.common import checks, references
@@ -22,12 +24,13 @@ from oned.resources.networks.model import Network
 from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vmgroups.model import VmGroup
+from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import file_images
 from oned.template import Template
 from oned.transactions.fair_scheduling import pause
 
 REFERENCES_MAX = 64
-"""The most references to other objects that the Share form checks."""
+"""The most references to other objects that a form checks."""
 
 _Reference = tuple[type[PoolObject], Mapping[str, str]]
 _KEYS: dict[type[PoolObject], tuple[str, str]] = {
@@ -51,6 +54,12 @@ def noun(found: type[PoolObject] | PoolObject) -> str:
     return wording.noun(found.KIND.word)
 
 
+def label(target: PoolObject, listed: Iterable[PoolObject]) -> str:
+    """Return the label that tells ``target`` from the others of its kind in ``listed``."""
+    peers = (peer for peer in listed if type(peer) is type(target))
+    return distinct_labels((peer.oid, peer.name, peer.uname) for peer in peers)[target.oid]
+
+
 async def of(call: Call, shared: PoolObject) -> Dependencies:
     """Return the objects that ``shared`` needs, directly or indirectly, and any problems.
 
@@ -67,10 +76,7 @@ async def of(call: Call, shared: PoolObject) -> Dependencies:
         await pause()
         by_id, by_name = _KEYS[model]
         try:
-            if by_name:
-                oid = references.find_id(call, model.KIND, items, shared.uid)
-            else:
-                oid = int(items[by_id])
+            oid = _find_id(call, (model, items), shared.uid)
             dependency = call.load_authorized(model, oid, Right.USE, lock=False)
         except Failure:
             problems.append(f"One of its {noun(model)}s does not exist, or you may not use it.")
@@ -87,6 +93,38 @@ async def of(call: Call, shared: PoolObject) -> Dependencies:
     return Dependencies(list(needed.values()), list(dict.fromkeys(problems)))
 
 
+async def used_by(
+    call: Call, subject: PoolObject, drafted: Iterable[PoolObject]
+) -> tuple[list[PoolObject], bool]:
+    """Return the visible objects that a VM or template itself refers to, and whether that is all.
+
+    The ``drafted`` objects of a dry run take the place of stored ones.
+    """
+    changed = {(type(target), target.oid): target for target in drafted}
+    named = list(islice(_references(call, subject), REFERENCES_MAX + 1))
+    is_complete = len(named) <= REFERENCES_MAX
+    used = {}
+    for model, items in named[:REFERENCES_MAX]:
+        await pause()
+        try:
+            oid = _find_id(call, (model, items), subject.uid)
+            target = changed.get((model, oid)) or call.view(model, oid)
+            call.authorize(
+                needs(Right.USE, call.peek(model, oid) or target, model.KIND, lock=False)
+            )
+            used[model, oid] = target
+        except Failure:
+            is_complete = False
+    return list(used.values()), is_complete
+
+
+def _find_id(call: Call, reference: _Reference, uid: int) -> int:
+    """Return the ID that a reference of the user ``uid`` means. Raise ``Failure`` if it is bad."""
+    model, items = reference
+    by_id, by_name = _KEYS[model]
+    return references.find_id(call, model.KIND, items, uid) if by_name else int(items[by_id])
+
+
 def own_groups(call: Call, found: PoolObject) -> set[int]:
     """Return the IDs of the security groups that the template or network ``found`` names directly.
 
@@ -98,7 +136,7 @@ def own_groups(call: Call, found: PoolObject) -> set[int]:
 
 
 def _references(call: Call, found: PoolObject) -> Iterator[_Reference]:
-    """Yield a network's or VM template's direct references. Other objects have none.
+    """Yield the direct references of a network, VM or template. Other objects have none.
 
     Of a network's security groups, only the first ``REFERENCES_MAX`` are examined, and deleted ones
     are left out.
@@ -114,6 +152,9 @@ def _references(call: Call, found: PoolObject) -> Iterator[_Reference]:
         )
     elif isinstance(found, VmTemplate):
         yield from _of_template(found.template)
+    elif isinstance(found, Vm):
+        yield from _of_template(found.spec)
+        yield from ((Image, file) for file in found.spec.vectors(file_images.VECTOR))
 
 
 def _of_template(template: Template) -> Iterator[_Reference]:

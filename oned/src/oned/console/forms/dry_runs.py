@@ -1,12 +1,13 @@
 """Previews an API call for the console: runs its real handler locally, and commits nothing.
 
 ``viewer`` is the logged-in user. A *charge* is the quota usage that the call would add for a user
-and a group. A ``Verdict`` holds the call's failure, if any, with its warnings and charges.
+and a group. A ``Verdict`` holds the call's failure, if any, with its warnings and charges, and
+the *drafted* objects that it would create or edit.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from decimal import Decimal
@@ -23,6 +24,7 @@ from oned.model.calls.call import Call, Charge
 from oned.model.calls.failures import Failure, from_template
 from oned.model.common import usage_rows
 from oned.model.common.usage import quota_name
+from oned.model.pools.objects import PoolObject
 from oned.model.tables.orders import Target
 from oned.transactions import slicing, templates
 from oned.transactions.changes import check_orders, check_zone
@@ -38,6 +40,7 @@ class Verdict:
     failure: Failure | None = None
     warnings: Sequence[str] = ()
     charges: Sequence[Charge] = ()
+    drafted: Collection[PoolObject] = ()
 
 
 class _NeedsHost(Exception):
@@ -51,7 +54,7 @@ class _WithoutHosts(Current):
 
 
 async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
-    """Dry-run a call as the viewer, and return its failure, warnings and quota charges.
+    """Dry-run a call as the viewer, and return its failure, warnings, charges and objects.
 
     A handler that needs an answer from a host is stopped there, and counts as not failed.
     """
@@ -79,7 +82,7 @@ async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
             failure = from_template(error)
         if failure:
             failure.attribute = subjects.in_call(method, failure.attribute)
-        return Verdict(failure, call.warnings, call.charges)
+        return Verdict(failure, call.warnings, call.charges, call.drafted)
 
     return await slicing.read(services, method.name, viewer.caller, attempt)
 

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from lxml import etree
 
 from oned.api import listings
+from oned.console.names import distinct_labels
 from oned.console.viewer import Viewer, parse
 from oned.console.views.base import Json
 from oned.errors import TemplateError
@@ -205,18 +206,24 @@ def options_of(
 
     The values are IDs. Of a long list only the newest objects are returned, as ``PartialOptions``.
     ``keep`` filters the objects' XML, and ``detail`` gives an option's secondary text.
-    ``is_stored`` skips costly data that the method joins to the stored XML.
+    ``is_stored`` skips costly data that the method joins to the stored XML. Namesakes get
+    ``distinct_labels``.
     """
     listing: Listing = viewer.read(method, *(parameters or (ALL, FROM_START, TO_END)))
     if is_stored:
         listing = Listing(listing.chosen)
     newest = replace(listing, chosen=listing.chosen._replace(order="DESC"))
     rows, is_complete = listings.first_rows(viewer.services.database.reader, newest, LISTED)
-    options = [
-        Option(element.findtext("ID", ""), element.findtext("NAME", ""), detail(element))
+    elements = {
+        int(element.findtext("ID", "")): element
         for element in parse(f"<POOL>{listing.show(rows)}</POOL>")
         if element.tag == listing.chosen.kind.root and keep(element)
-    ]
+    }
+    labels = distinct_labels(
+        (oid, element.findtext("NAME", ""), element.findtext("UNAME", ""))
+        for oid, element in elements.items()
+    )
+    options = [Option(str(oid), labels[oid], detail(element)) for oid, element in elements.items()]
     options.sort(key=lambda option: option.label.casefold())
     return options if is_complete else PartialOptions(options)
 

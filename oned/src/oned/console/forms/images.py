@@ -172,5 +172,8 @@ class Restore(Form):
         return ApiCall("one.image.restore", self.id, self.number("DATASTORE_ID"), options.to_text())
 
     def notes(self) -> list[str]:
-        """Return a note that no existing VM changes."""
-        return ["This creates images and a template for a new VM. No existing VM changes."]
+        """Return notes on what is created. The dry run cannot read the backup from its host."""
+        return [
+            "This creates images and a template for a new VM. No existing VM changes.",
+            "The template keeps the backup's SSH keys. Create VM shows them, and can omit them.",
+        ]

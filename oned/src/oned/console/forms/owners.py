@@ -32,10 +32,6 @@ _ALONG = "along"
 _STAY = "stay"
 _COLLEAGUE = "colleague"
 _SHARING = "The new group can use what was shared with the former one."
-_KEPT = {
-    "vm": "Its images and backups keep their owner, and it stays in its networks.",
-    "template": "Its images and networks keep their owner.",
-}
 
 
 def _users(form: Form, keep: Callable[[etree._Element], object] = lambda _it: True) -> list[Option]:
@@ -134,15 +130,12 @@ class _ChangeOwner(_NewOwner):
         return ApiCall(f"one.{self.RESOURCE.noun}.chown", self.id, *self.heir(self._target.uid))
 
     def notes(self) -> list[str]:
-        """Return notes on related objects that keep their owner, and on the new group's access."""
-        uid, gid = self.heir(self._target.uid)
+        """Return a note if the new group can use the object."""
+        _, gid = self.heir(self._target.uid)
         is_shared = gid not in (NO_OID, self._target.gid) and self._target.permissions.group(
             Right.USE
         )
-        notes = [_KEPT.get(self.RESOURCE.noun)] if uid != NO_OID else []
-        if is_shared:
-            notes.append("It is shared with its group, so the new group can use it.")
-        return list(filter(None, notes))
+        return ["It is shared with its group, so the new group can use it."] if is_shared else []
 
 
 for _resource in handover.RESOURCES:

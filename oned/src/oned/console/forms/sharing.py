@@ -160,7 +160,9 @@ class _Share(Form):
                 else "",
                 hint="These are shared with the same users, in addition to their present ones.",
                 options=[
-                    Option(key, dependency.name, _detail(dependency))
+                    Option(
+                        key, dependencies.label(dependency, offered.values()), _detail(dependency)
+                    )
                     for key, dependency in offered.items()
                 ],
                 control="several",

@@ -112,6 +112,7 @@ class Restore(VmForm):
 
     NAME = "vm-restore"
     TITLE = "Restore"
+    SHOWS_RESULT = True
     EDITS = False
 
     @cached_property

@@ -16,7 +16,6 @@ from oned.model.vm_states import State
 from oned.resources.images.model import Image
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.operations.disk_saveas import copied_disks
-from oned.resources.vms.storage import disks
 from oned.template import types
 
 _CURRENT_DATA = -1
@@ -34,12 +33,10 @@ class _Copy(VmForm):
 
 class _CopyOfVm(_Copy):
     def notes(self) -> list[str]:
-        """Return notes on unsaved writes, ISOs and volatile disks in the copy."""
+        """Return notes on unsaved writes and volatile disks in the copy."""
         notes = super().notes()
         for disk in self.vm.spec.vectors("DISK"):
-            if disks.is_cdrom(disk):
-                notes.append(f"The copy also has the ISO {disk['IMAGE']}, unless you eject it.")
-            elif "IMAGE_ID" not in disk and disk["TYPE"].lower() != "swap":
+            if "IMAGE_ID" not in disk and disk["TYPE"].lower() != "swap":
                 notes.append(f"The disk {disk_name(disk)} is empty in the copy.")
         return notes
 

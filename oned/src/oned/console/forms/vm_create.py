@@ -16,7 +16,6 @@ from functools import cached_property
 
 from lxml import etree
 
-from oned.console import ssh_keys
 from oned.console.forms import vm_inputs, vm_new
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, declared
@@ -36,12 +35,13 @@ from oned.resources import images
 from oned.resources.templates import template_details
 from oned.resources.templates.vm_templates import VmTemplate, is_for_routers
 from oned.resources.vms import attributes
+from oned.resources.vms.contextualization import authorized_keys
 from oned.resources.vms.storage import disks
-from oned.template import Template, Vector, types
+from oned.template import Template, Vector, ssh_keys, types
 from oned.template.user_inputs import UserInput
 
-_KEY = "SSH_PUBLIC_KEY"
-_OWNERS_KEY = f"$USER[{_KEY}]"
+_KEY = authorized_keys.KEY
+_OWNERS_KEY = authorized_keys.OWNERS_KEYS
 _NONE = vm_new.NO_NETWORK.value
 _UNCHANGED = "template"
 _DISK_SIZE = declared(attributes.DISK, "SIZE")
@@ -106,6 +106,9 @@ class CreateVm(Form):
                 hint += " Set yours on your account's page, and they appear here."
             keys = Field(_KEY, "SSH public keys", ssh_keys.Keys(), self._own_key, hint)
             yield replace(keys, control="lines", section="Access")
+            if authorized_keys.of_template(self.source.template):
+                label = "Leave out the keys that the template contains"
+                yield Field("ONLY_ENTERED", label, types.BOOLEAN, "NO", section="Access")
         lists = sum(it.kind.startswith("list") for it in self._questions.values())
         most = vm_inputs.CHOICES_MAX // max(lists, 1)
         for name, question in self._questions.items():
@@ -204,16 +207,6 @@ class CreateVm(Form):
                 section="Network",
             )
 
-    def warning(self) -> str:
-        """Return a warning if a network may ignore the chosen security group, and otherwise ""."""
-        return vm_new.unfiltered(self, self._extended("NIC", list(self._nics())))
-
-    def notes(self) -> list[str]:
-        """Return a note if the VM will have no virtual network."""
-        if self.typed.get("NIC0", self.asked["NIC0"].preset) != _NONE:
-            return []
-        return ["The VM will not be in a virtual network. You can attach one later."]
-
     async def forecast(self, call: ApiCall) -> list[str]:
         """Dry-run the scheduler, and return a note with the reasons if no host can take the VM.
 
@@ -288,6 +281,8 @@ class CreateVm(Form):
         context = dict(stored)
         if not (stored and self._devices("NIC")):
             context.setdefault("NETWORK", "YES")
+        if self.flag("ONLY_ENTERED"):
+            context[_KEY] = _OWNERS_KEY
         if _KEY in self.values:
             present = context.get(_KEY, "")
             keys = self.values[_KEY]

@@ -8,8 +8,11 @@ texts that the dialog shows.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
+from oned.console.forms import vm_new
 from oned.console.forms.base import ApiCall
+from oned.console.forms.exposure import Exposure
 from oned.console.forms.fields import Field, Option, declared, options_of
 from oned.console.forms.vm_base import (
     SIZES,
@@ -28,10 +31,12 @@ from oned.model.vm_states import State
 from oned.resources import images
 from oned.resources.networks import filtering
 from oned.resources.vms import attributes
+from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.capacity import sizing
 from oned.resources.vms.storage import disks
 
 _NEW = "new"
+_AS_OTHER_NICS = "same"
 _NEW_DISK_MB = "10240"
 _NIC = attributes.VECTORS["NIC"]
 
@@ -172,16 +177,31 @@ class AttachNic(VmForm):
     NAME = "vm-nic-attach"
     TITLE = "Attach NIC"
     VECTOR = "NIC"
+    EDITS = False
+
+    async def load(self) -> None:
+        """Find the security groups with which the NIC admits no more than the VM's other NICs."""
+        self._common_groups = await Exposure(self.viewer).common_groups(self.vm)
 
     def fields(self) -> Iterator[Field]:
-        """Ask for the network, and for an optional IPv4 address."""
+        """Ask for the network, an optional IPv4 address, and the security group."""
         networks = network_options(self.viewer)
         yield Field("NETWORK_ID", "Network", is_required=True, options=networks)
         hint = "If it is empty, the network chooses one."
         yield Field("IP", "IPv4 address", declared(_NIC, "IP"), hint=hint)
+        proposed = None
+        if self._common_groups is not None:
+            detail = ", ".join(self._common_groups.values()) or "none in common"
+            proposed = Option(_AS_OTHER_NICS, "As on its other NICs", detail)
+        yield replace(vm_new.group_field(self.viewer, "The network's groups", proposed), section="")
 
     def call(self) -> ApiCall:
+        """Build the call that attaches a NIC with the chosen network and security groups."""
         nic = self.given("NETWORK_ID", "IP")
+        if self.values["SECURITY_GROUP"] == _AS_OTHER_NICS:
+            nic |= {filtering.GROUPS: filtering.listed(self._common_groups or ()), INHERITED: NONE}
+        else:
+            nic = dict(vm_new.with_group(self, nic))
         return ApiCall("one.vm.attachnic", self.id, as_vector("NIC", nic))
 
 
@@ -220,10 +240,6 @@ class AttachGroup(VmForm):
                 keep=lambda group: group.findtext("ID") not in present,
             )
         )
-
-    def notes(self) -> list[str]:
-        """Return a note on how the rules of several security groups combine."""
-        return ["Traffic passes if any group of the NIC allows it."]
 
     def call(self) -> ApiCall:
         """Build the call that adds the chosen security group to the NIC ``item``."""

@@ -117,8 +117,8 @@ class InstallVm(Form):
         return [{"NETWORK_ID": str(self.number("NIC"))}] if is_wanted else []
 
     def warning(self) -> str:
-        """Return a warning if the VM is too small or its security group has no effect, or ""."""
-        return " ".join((*self._shortfalls(), vm_new.unfiltered(self, self._nics()))).strip()
+        """Return a warning if the VM is too small, or ""."""
+        return " ".join(self._shortfalls())
 
     def _shortfalls(self) -> Iterator[str]:
         """Yield a sentence for each size that is below what the system's installer requires."""

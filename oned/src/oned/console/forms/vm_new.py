@@ -1,17 +1,15 @@
-"""Shared parts of the forms that create a VM: an empty disk, and the NICs' security group."""
+"""Shared parts of the forms that create a VM or NIC: an empty disk, and the security group."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from oned.console.forms.base import Form
 from oned.console.forms.fields import Field, Option, Refused, declared, options_of
 from oned.console.forms.images import datastore_field
 from oned.console.viewer import Viewer
-from oned.model.access.permissions import Right
-from oned.resources.networks import filtering, links
-from oned.resources.networks.model import Network
+from oned.resources.networks import filtering
 from oned.resources.vms import attributes
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.attributes.storage import NEW_IMAGE_DS
@@ -57,17 +55,20 @@ def new_disk(form: Form) -> Vector:
     return Vector({NEW_IMAGE_DS: str(form.number("DATASTORE_ID")), "SIZE": form.values["NEW_DISK"]})
 
 
-def group_field(viewer: Viewer, usual: str) -> Field:
+def group_field(viewer: Viewer, usual: str, proposed: Option | None = None) -> Field:
     """Build the field that selects the NICs' security group.
 
-    ``usual`` labels the default option.
+    ``usual`` labels the empty answer, which is the default unless another option is ``proposed``.
     """
     options = options_of(viewer, "one.secgrouppool.info", is_stored=True)
     options[:0] = Option("", usual), Option(_NEW_GROUP, "A new group, such as SSH only…")
+    if proposed:
+        options.insert(0, proposed)
     return Field(
         _GROUP,
         "Security group",
-        hint="A group chosen here replaces all others, and applies from the first boot.",
+        default=proposed.value if proposed else "",
+        hint="A group chosen here replaces all others, and applies from the start.",
         options=options,
         supplies=tuple(
             f"{nic}/{item}"
@@ -88,19 +89,3 @@ def with_group(form: Form, nic: Mapping[str, str]) -> Vector:
     if not form.values[_GROUP]:
         return Vector(nic)
     return Vector({**nic, filtering.GROUPS: str(form.number(_GROUP)), INHERITED: NONE})
-
-
-def unfiltered(form: Form, nics: Iterable[Mapping[str, str]]) -> str:
-    """Return a warning if a NIC's network may ignore the chosen security group; otherwise "".
-
-    A NIC without a NETWORK_ID cannot be checked, and gets a general warning.
-    """
-    for nic in nics if form.values[_GROUP] else ():
-        if not nic.get("NETWORK_ID", "").isdecimal():
-            return "The group has no effect if the VM gets a network that does not filter traffic."
-        oid = int(nic["NETWORK_ID"])
-        call = form.viewer.call()
-        network = call.load_authorized(Network, oid, Right.USE, lock=False)
-        if not filtering.is_filtered(links.of(network, -1)):
-            return f"The network {network.name} ignores security groups, so the VM will be open."
-    return ""

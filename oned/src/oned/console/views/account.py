@@ -13,7 +13,6 @@ from contextlib import suppress
 from lxml import etree
 
 from oned import __version__
-from oned.console import ssh_keys
 from oned.console.names import Names
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
@@ -31,6 +30,7 @@ from oned.model.calls.failures import Failure
 from oned.model.common.lists import Chosen
 from oned.model.common.resource import SYSTEM_IDS
 from oned.resources import handover
+from oned.template import ssh_keys
 from oned.transactions.fair_scheduling import pause
 from oned.transactions.slicing import finish
 

@@ -87,5 +87,5 @@ class NetworkView(ObjectView):
         The name is None if the user may not see the group.
         """
         ids = types.ListOf(types.Integer()).read(named, ())
-        names = Names(self.viewer)
-        return [{"id": oid, "name": names.of("secgroup", oid)} for oid in ids]
+        labels = Names(self.viewer).labels("secgroup", ids)
+        return [{"id": oid, "name": labels.get(oid)} for oid in ids]

@@ -22,7 +22,6 @@ from oned.model.calls.failures import Failure, wrong_parameter
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image
 from oned.resources.networks import filtering
-from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vms.backups import settings
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.domain import buses
@@ -95,14 +94,9 @@ def guest_settings(vm: Vm) -> list[Json]:
 
 def security_groups(viewer: Viewer, nic: Mapping[str, str]) -> list[Json]:
     """Return the ID and name of each of a NIC's security groups; a hidden one is named "#ID"."""
-    call = viewer.call()
-    groups = []
-    for oid in sorted(filtering.group_ids(nic)):
-        name = f"#{oid}"
-        with suppress(Failure):
-            name = call.load_authorized(SecurityGroup, oid, Right.USE, lock=False).name
-        groups.append({"id": oid, "name": name})
-    return groups
+    ids = sorted(filtering.group_ids(nic))
+    labels = Names(viewer).labels("secgroup", ids)
+    return [{"id": oid, "name": labels.get(oid, f"#{oid}")} for oid in ids]
 
 
 def nics(vm: etree._Element) -> Iterator[Json]:

@@ -11,7 +11,7 @@ from collections.abc import Hashable, Iterator
 
 from lxml import etree
 
-from oned.console import messages
+from oned.console import messages, vm_keys
 from oned.console.views import summaries, vm_parts
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.calls import access
@@ -94,6 +94,7 @@ class VmView(_OfVm):
             **texts(shown, warnings=f"USER_TEMPLATE/{warnings.ATTRIBUTE}"),
             **texts(shown, context="TEMPLATE/CONTEXT/TARGET"),
             "actions": sorted(_offered(call, vm)),
+            "keys": vm_keys.describe(call, vm),
             "vcpus": hardware.vcpus(vm),
             "boot_order": [bootable[device] for device in vm_parts.boot_order(viewer, vm)],
             "firmware": "BIOS" if hardware.firmware(vm) == "BIOS" else "UEFI",

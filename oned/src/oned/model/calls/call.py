@@ -9,7 +9,7 @@ The zone's *level* is a version number that determines which features and stored
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias, TypeVar, cast
 
@@ -176,6 +176,7 @@ class Call:
             gets no record of it.
         warnings: for the caller, if the call succeeds.
         charges: set by a dry run, to collect what the call adds to quotas, even if they refuse it.
+        drafted: the objects that its change creates or edits, for a dry run to show.
         audit_event: set by a decision that acts for someone other than its caller.
         reveal: call it when a read shows a secret, so that the audit trail records the read.
             Pass a user's credentials, if it shows those: repeated reads then share a record.
@@ -187,6 +188,7 @@ class Call:
         *(
             "_membership",
             "charges",
+            "drafted",
             "is_time_sure",
             "clock_offsets",
             "replicates",
@@ -236,6 +238,7 @@ class Call:
         self.long_work: LongWork | None = None
         self.warnings: Sequence[str] = ()
         self.charges: list[Charge] | None = None
+        self.drafted: Collection[PoolObject] = ()
         self._views: dict[tuple[type[PoolObject], int], PoolObject | None] = {}
 
     @property

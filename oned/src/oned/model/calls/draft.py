@@ -142,8 +142,9 @@ class Draft:
         self._commit(*statements, *self._counters())
 
     def _commit(self, *statements: Statement) -> None:
-        """Set the call's change, and add the template warnings of new objects to its reply."""
+        """Set the call's change and drafted objects, and add new objects' warnings to its reply."""
         self.call.change(*statements)
+        self.call.drafted = self._objects.values()
         for new in self._inserted:
             self.call.warn_of(new.template)
 

@@ -67,6 +67,7 @@ def _decide(call: Call, work: _Work) -> bool:
             call.charges = finished_call.charges
             if error:
                 raise error
+            call.drafted = finished_call.drafted
             call.ids |= finished_call.ids
             call.change(*finished_call.changes)
             call.warn(*finished_call.warnings)

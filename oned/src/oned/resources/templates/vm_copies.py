@@ -20,6 +20,7 @@ from oned.resources.templates import vm_templates
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms import lifecycle
 from oned.resources.vms.backups import blueprint
+from oned.resources.vms.contextualization import authorized_keys
 from oned.resources.vms.contextualization.variables import Variables
 from oned.resources.vms.definition import allocation
 from oned.resources.vms.machine import hardware
@@ -67,10 +68,12 @@ def insert(draft: Draft, vm: Vm, name: str, template: Template) -> int:
     """Store a template that was built from ``vm``, and return its ID.
 
     Secrets that the caller may not have are left out. Restricted attributes stay: only an
-    administrator can have given them to the VM.
+    administrator can have given them to the VM. The reply warns of other users' SSH keys.
     """
     template = _for_caller(draft.call, vm, template)
-    return vm_templates.insert(draft, name, template, is_trusted=_is_trusted(vm, template)).oid
+    created = vm_templates.insert(draft, name, template, is_trusted=_is_trusted(vm, template))
+    authorized_keys.warn_of_foreign(draft.call, created, "The template keeps")
+    return created.oid
 
 
 def _for_caller(call: Call, vm: Vm, template: Template) -> Template:
@@ -120,39 +123,48 @@ def _save_with_disks(call: Call, oid: int, name: str) -> int:
 
 
 def _to_template(draft: Draft, vm: Vm, name: str, copies: Mapping[int, int]) -> int:
-    """Build and store a template from a VM, and return its ID.
+    """Build and store a template from a VM, without its users' SSH keys, and return its ID.
 
     ``copies`` maps disk IDs to the IDs of the images that replace them.
     """
     template = blueprint.build(draft, vm, copies, has_nics=True, has_ips=False)
+    written = Template()
     if (number := Integer().read(vm.spec.get("TEMPLATE_ID"), None)) is not None:
         template.set("SAVED_TEMPLATE_ID", str(number))
         with suppress(Failure):  # It may be gone, or out of the caller's reach.
             original = draft.call.load_authorized(VmTemplate, number, Right.USE, lock=False)
+            written = original.template
             _generalize(draft, vm, template, original)
+    authorized_keys.drop_personal(draft.call, vm, template, written)
     return insert(draft, vm, name, template)
 
 
 def _clone(call: Call, oid: int, name: str, hold: bool) -> int:
     """Create a copy of VM ``oid`` with persistent copies of its disks, and return its ID.
 
-    The new VM waits in CLONING until the disks are copied.
+    The new VM waits in CLONING until the disks are copied. The clone of another user's VM gets
+    the caller's SSH keys instead of that user's.
     """
     vm = _load(call, oid, Vm.KIND)
     name = name or f"{vm.name[:100]}-copy"
     with Draft(call) as draft:
         copies = disk_saveas.save_all(draft, draft.update(vm), name, persistent=True)
         template = blueprint.build(draft, vm, copies, has_nics=True, has_ips=False)
+        written = Template()
         if (number := Integer().read(vm.spec.get("TEMPLATE_ID"), None)) is not None:
             template.set("TEMPLATE_ID", str(number))
             with suppress(Failure):  # as above
-                original = call.load_authorized(VmTemplate, number, Right.USE, lock=False)
-                _restore_variables(draft, vm, template, original.template)
+                written = call.load_authorized(VmTemplate, number, Right.USE, lock=False).template
+                _restore_variables(draft, vm, template, written)
+        if call.caller.uid != vm.uid:
+            authorized_keys.drop_personal(call, vm, template, written)
         template = _for_caller(call, vm, template)
         call.warn_of(template)
         template.set("NAME", name)
         origin = Origin(Template.stored(template), is_trusted=_is_trusted(vm, template))
-        return allocation.allocate(draft, template, hold=hold, origin=origin).oid
+        clone = allocation.allocate(draft, template, hold=hold, origin=origin)
+        authorized_keys.warn_of_foreign(call, clone, "The clone keeps")
+        return clone.oid
 
 
 def _generalize(draft: Draft, vm: Vm, template: Template, original: VmTemplate) -> None:

@@ -57,6 +57,7 @@ from oned.resources.markets.model import App, Marketplace
 from oned.resources.templates import template_details
 from oned.resources.templates.service_owners import for_service_owner
 from oned.resources.vms import attributes
+from oned.resources.vms.contextualization import authorized_keys
 from oned.resources.vms.definition import allocation, client_saves, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
@@ -151,6 +152,7 @@ RESOURCE: Resource[VmTemplate] = Resource(
     quota=partial(footprint.limit, KIND),
     authorship=AUTHORSHIP,
 )
+ownership.CHOWNED.of(VmTemplate)(authorized_keys.warn_after_chown)
 
 
 def _flag(name: str) -> Parameter:
@@ -427,12 +429,16 @@ def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, ho
     new.set("TEMPLATE_NAME", source.name)
     new.set("TEMPLATE_ID", str(source.oid))
     try:
-        return allocation.allocate(draft, new, hold=hold, origin=origin)
+        vm = allocation.allocate(draft, new, hold=hold, origin=origin)
     except Failure as failure:
         if failure.code is not Code.INTERNAL:
             raise
         text = f"Error allocating a new {KIND.word}. {failure.text}"
         raise failure.restated(Code.ALLOCATE, text) from None
+    authorized_keys.warn_of_inherited(
+        draft.call, vm, stored=origin.template, merged=source.template
+    )
+    return vm
 
 
 def _image_ids(call: Call, found: VmTemplate) -> list[int]:

@@ -5,6 +5,7 @@ import { MB, bytes, count, moment, plural, words } from "../format.js";
 import { formButton } from "../forms.js";
 import { graphs, period } from "../graphs.js";
 import { menu } from "../menu.js";
+import { drawKeys } from "../results.js";
 import { badge, callout, facts, heading, link, mono, muted, state } from "../widgets.js";
 import { changeOwnerButton, go } from "./common.js";
 import { progress } from "./operations.js";
@@ -77,6 +78,7 @@ export const vm = {
       main.warnings && callout("warn", "Warnings about its settings", h("p.text", main.warnings)),
       nextAction(main),
       summary(page, main),
+      main.keys && panel("SSH keys", main.context && vmButton(main, "Set SSH keys", "keys", { style: "small" }), drawKeys(main.keys)),
       (main.host || load?.cpu.length > 0) && graphs(page, load),
     ];
   },

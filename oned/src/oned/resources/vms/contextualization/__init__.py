@@ -5,5 +5,6 @@ Begin with ``context``.
 context        builds and updates the CONTEXT attribute, with the network settings of the NICs
 variables      expands variables such as ``$NAME``
 context_paths  validates and locates the paths in CONTEXT/FILES
+authorized_keys  drops or reports other users' SSH keys when a VM is copied or changes its owner
 gate_tokens    computes the token for OneGate, the API that guests call
 """

@@ -50,6 +50,11 @@ _VARIABLE = re.compile(
 _URL_CREDENTIALS = re.compile(r"(?<=://)[^/\s:]*:[^/\s]*@")
 
 
+def has_variable(text: str) -> bool:
+    """Return True if part of ``text`` has the form of a variable."""
+    return any(match["name"] for match in _VARIABLE.finditer(text))
+
+
 class Variables:
     """Replaces the variables of a VM whose disks and NICs are resolved.
 
