@@ -16,7 +16,7 @@ from msgspec import Meta, Struct
 
 from oned.api.channels.http_access import Refusal
 from oned.console import forms
-from oned.console.forms import dry_runs
+from oned.console.forms import dry_runs, results
 from oned.console.forms.base import FORMS, ApiCall, Form
 from oned.console.forms.fields import Refused
 from oned.console.viewer import Viewer, catch_up
@@ -61,7 +61,7 @@ def _open(viewer: Viewer, filled: Filled) -> Form:
 
 
 async def describe(viewer: Viewer, filled: Filled) -> Json:
-    """Return a form's title and fields, and a preview of its submit: warning, notes and quota use.
+    """Return a form's title and fields, and its submit's warning, notes, results and quota use.
 
     If the submit would be refused, ``refusal`` has the reason, unless a required field that is
     still empty may be the cause. Nothing is changed, but an authorization failure is audited.
@@ -81,6 +81,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         shown["notes"] += map(wording.sentence, verdict.warnings)
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
         if (failure := verdict.failure) is None:
+            await results.add_to(shown, form, verdict.drafted)
             shown["notes"] += await form.forecast(call)
     except Failure as error:
         failure = error

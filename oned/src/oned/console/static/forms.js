@@ -6,6 +6,7 @@ import { drawConflict, drawField, valueOf } from "./controls.js";
 import { h, patch } from "./dom.js";
 import { MB, bytes, count } from "./format.js";
 import { CHECKING, SLOW_MS, isUnreachable, requestPreview, withWaitingDialog } from "./previews.js";
+import { drawResults } from "./results.js";
 import { meter } from "./widgets.js";
 
 const TYPING_MS = 250;
@@ -77,6 +78,20 @@ function quota({ name, holder, is_size, used, more, limit }) {
   return h("li", { "data-key": name }, h("span", name.charAt(0).toUpperCase() + name.slice(1)), h("b", `+${amount(more)}`), after);
 }
 
+/** Choose an object that the field may not list yet. The form's next preview brings its name. */
+export function chooseNew(select, id) {
+  select.append(h("option", { value: id, "data-key": id }));
+  select.value = id;
+  select.dispatchEvent(new Event("input", { bubbles: true }));
+}
+
+/** The form's answer "a new group" opens the dialog for one, and is then replaced by that group. */
+async function addGroup({ target: select }) {
+  if (select.name !== "SECURITY_GROUP" || select.value !== "new") return;
+  const answer = await openForm({ form: "secgroup-create-ssh" });
+  if (answer?.ok) chooseNew(select, answer.id);
+}
+
 let serial = 0;
 
 /**
@@ -84,7 +99,7 @@ let serial = 0;
  * `prepare(say)` resolves to further values before the submit, or to null; `say(text)` returns whether the form is still open.
  */
 function mount(target, described, { subject, ended, cancel, prepare }) {
-  const [element, prefix] = [h("form.generated", { novalidate: true }), `form${++serial}`];
+  const [element, prefix] = [h("form.generated", { novalidate: true, onchange: addGroup }), `form${++serial}`];
   /** What each field showed when the user first changed it; and of stored fields, what the user knows the object to have. */
   const [touched, seen] = [new Map(), new Map()];
   let [shown, refusal, status, answered] = [described, described.refusal, "", target];
@@ -131,6 +146,7 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
       sections,
       warning && !isBlocked && h(visible.length ? "p.callout.warn" : "p", { id: `${prefix}-warning`, "data-key": "warning" }, warning),
       !isBlocked && notes.map((note) => h("p.callout.info", { "data-key": "note" }, note)),
+      drawResults(shown),
       quotas.length > 0 && h("section.quota", h("h3", "Quota that this uses"), h("ul", quotas.map(quota))),
       h("p.problem", { id: `${prefix}-problem`, "data-key": "problem", role: "alert" }, previewError || (!blamed && refusal?.text)),
       h("p.muted.status", { "data-key": "status", role: "status" }, isSlow ? CHECKING : status),

@@ -2,25 +2,11 @@
 
 import { h } from "../dom.js";
 import { capacity } from "../format.js";
-import { openForm, pageForm } from "../forms.js";
+import { chooseNew, pageForm } from "../forms.js";
 import { uploadImage } from "../uploads.js";
 import { card, heading, link, listQuery, named, pager, searchBox } from "../widgets.js";
 
 const idIn = (text) => (/^\d{1,9}$/.test(text) ? Number(text) : null);
-
-/** Choose an object that the field may not list yet. The form's next preview brings its name. */
-function chooseNew(select, id) {
-  select.append(h("option", { value: id, "data-key": id }));
-  select.value = id;
-  select.dispatchEvent(new Event("input", { bubbles: true }));
-}
-
-/** The form's answer "a new group" opens the dialog for one, and is then replaced by that group. */
-async function addGroup({ target: select }) {
-  if (select.name !== "SECURITY_GROUP" || select.value !== "new") return;
-  const answer = await openForm({ form: "secgroup-create-ssh" });
-  if (answer?.ok) chooseNew(select, answer.id);
-}
 
 /** Upload an ISO while the form stays as it is, and choose the ISO once it is ready. */
 const uploadIso = () => uploadImage((id) => {
@@ -30,7 +16,7 @@ const uploadIso = () => uploadImage((id) => {
 
 function settings(page, target, tab = "") {
   const done = ({ id }) => page.path === location.hash.slice(2).split("?")[0] && (location.hash = `#/vms/${id}${tab}`);
-  return card("Settings", h("div", { onchange: addGroup }, pageForm(page, target, { done })));
+  return card("Settings", pageForm(page, target, { done }));
 }
 
 function fromIso(page) {
@@ -52,7 +38,7 @@ function fromTemplate(page, main) {
   if (main.total === 1 && chosen === null) setTimeout(() => page.set({ template: String(main.rows[0].id) }));
   const option = (it) =>
     h("button.option", { "data-key": it.id, "aria-pressed": String(it.id === chosen), onclick: () => page.set({ template: String(it.id) }) },
-      named(it.name, [capacity(it), it.description].filter(Boolean).join(" · ")));
+      named(it.name, [it.owner, `#${it.id}`, capacity(it), it.description].filter(Boolean).join(" · ")));
   const options = main.rows.length ? h("div.options", main.rows.map(option)) : h("p.muted", "Nothing matches.");
   return [
     card("Template", searchBox(page, "Search templates"), options, pager(page, main.total)),
