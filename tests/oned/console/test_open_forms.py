@@ -21,6 +21,7 @@ KNOWN = {
     "user-ssh-key": {"SSH_PUBLIC_KEY"},
     "vm-backup-settings": {"MODE", "KEEP_LAST"},
     "vm-describe": {"DESCRIPTION", "LABELS"},
+    "vm-keys": {"SSH_PUBLIC_KEY"},
     "vm-rename": {"NAME"},
     "vm-resize": {"VCPU", "MEMORY"},
     "vn-edit": {"GATEWAY", "DNS", "SECURITY_GROUPS"},
@@ -41,7 +42,7 @@ async def objects(one, database):
     await one("host.allocate", "node", "dummy", "dummy", -1)
     await one("secgroup.allocate", "NAME=web")
     await one("vn.allocate", "NAME=n VN_MAD=fw AR=[TYPE=IP4, IP=10.0.0.1, SIZE=9]", -1)
-    text = "NAME=a CPU=1 MEMORY=64 DISK=[TYPE=fs, SIZE=1] NIC=[NETWORK_ID=0]"
+    text = "NAME=a CPU=1 MEMORY=64 DISK=[TYPE=fs, SIZE=1] NIC=[NETWORK_ID=0] CONTEXT=[A=b]"
     await one("template.allocate", text)
     await one("vm.allocate", text, True)
     await one("template.chown", await one("template.allocate", "NAME=hers"), 2, 1)

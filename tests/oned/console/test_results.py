@@ -7,6 +7,10 @@ import base64
 import pytest
 
 from oned.console.names import distinct_labels
+from oned.model.tables.entry import Change
+from oned.model.vm_states import State
+from oned.resources.vms.lifecycle.store import OPERATIONS
+from oned.resources.vms.model import Vm
 from tests.oned.console.browser import Browser, describe, submit
 
 PUBLIC = (1, 1, 0, 1, 0, 0, 1, 0, 0)
@@ -168,13 +172,15 @@ async def test_a_result_tells_nothing_about_hidden_objects(bob, one):
         (["0"], "All traffic from anywhere"),
     ],
 )
-async def test_a_new_nic_opens_nothing_by_default(alice, one, present, admits):
+async def test_a_new_nic_opens_nothing_by_default(alice, one, database, present, admits):
     vm = await done(alice, "vm-create", await template(one, " ".join(map(nic, present))))
     await one("vm.deploy", vm, await one("host.allocate", "node", "dummy", "dummy", -1), False, -1)
-    for _ in ("prolog", "boot"):
-        await one("vm.recover", vm, 1)
+    stored = Vm.load(database.reader, vm)  # These servers have no controller to boot it.
+    stored.state, stored.lcm_state = State.POWEROFF.value
+    database.apply(Change((stored.update(), OPERATIONS.delete((vm,)))))
     for answers, expected in (({}, admits), ({"SECURITY_GROUP": WEB}, "TCP 80 from anywhere")):
         preview = await describe(alice, "vm-nic-attach", vm, NETWORK_ID="0", **answers)
+        assert preview.get("refusal") is None
         assert (preview["results"][0]["nics"][-1]["admits"], preview["warning"]) == ([expected], "")
     preview = await describe(alice, "vm-nic-attach", vm, NETWORK_ID="1")
     assert ("will be open" in preview["warning"]) == (present != ["0"])
