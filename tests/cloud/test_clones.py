@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from lab.cloudlab.cloud import DATASTORES, Cloud
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
 from lab.cloudlab.gates import Moment
+from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from oned.model.vm_states import State
 from tests.cloud import installed_guests
+from tests.cloud.backup_cloud import Vault
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
@@ -46,3 +48,18 @@ def test_a_saved_template_boots_with_another_firmware(cloud: Cloud, zone: Server
     vm = cloud.call("template.instantiate", template, "", False, firmware, False)
     cloud.call("template.delete", template, False)
     assert installed_guests.check_copy(cloud, vm)["secure_boot"] == 0
+
+
+def test_saving_a_running_vm_keeps_its_chain_of_backups(cloud: Cloud, zone: Servers) -> None:
+    vault = Vault(cloud, "rsync")
+    image = cloud.create_image("data", "TYPE=DATABLOCK SIZE=8 FORMAT=qcow2")
+    settle(lambda: cloud.info("image", image).findtext("STATE") != "1")
+    more = f"DISK=[IMAGE_ID={image}] BACKUP_CONFIG=[MODE=INCREMENT]"
+    guest = Guest.boot(cloud, zone, vm_template(image) + more)
+    (backup,) = vault.back_up(guest)
+    with guest.leader_killed("export-disks", Moment.BEFORE):
+        template = guest.call("savetemplate", "gold")
+    assert vault.back_up(guest) == {backup: [0, 1]}
+    cloud.call("template.delete", template, False)
+    guest.act("terminate-hard", State.DONE)
+    vault.clear()

@@ -9,6 +9,7 @@ from oned.model.vm_states import State
 from oned.resources import images
 from oned.resources.images import Image
 from oned.resources.templates.vm_templates import VmTemplate
+from oned.resources.vms.backups import pauses
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 from tests.oned.resources.support.backup_zone import Backups, text
@@ -175,3 +176,11 @@ def test_an_interrupted_copy_leaves_no_image_locked(zone, ending):
         zone(ALICE, "one.image.delete", image.oid, False)
     zone.finish()
     assert [Image.load(zone, it.oid) for it in copies] == [None, None]
+
+
+@pytest.mark.parametrize("notes", [pauses.notes, pauses.notes_on_copy])
+def test_a_pause_is_announced_only_for_several_disks_with_one_on_ceph(zone, notes):
+    vm = Vm.load(zone, zone.boot())
+    file, ceph = {"DISK_TYPE": "FILE"}, {"DISK_TYPE": "RBD"}
+    assert zone.decide(notes, vm, [file, file]) == zone.decide(notes, vm, [ceph]) == []
+    assert "is paused" in zone.decide(notes, vm, [file, ceph])[0]
