@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.base import FORMS, ApiCall, Form
 from oned.console.forms.vm_base import VmForm
 from oned.console.viewer import Viewer
 from oned.model import power_actions
@@ -33,8 +33,9 @@ _HARMLESS = ("hold", "release", "resume", "resched", "unresched")
 
 
 def action_warning(viewer: Viewer, action: str) -> str:
-    """Return what a power action keeps and loses, with the zone's timeout; "" for other actions."""
-    return power_actions.describe_all(viewer.call().config.shutdown_timeout_seconds).get(action, "")
+    """Return a power action's description, or the general warning of another VM action's form."""
+    descriptions = power_actions.describe_all(viewer.call().config.shutdown_timeout_seconds)
+    return descriptions.get(action) or FORMS[f"vm-{action}"].WARNING
 
 
 class _Action(VmForm):
@@ -42,9 +43,7 @@ class _Action(VmForm):
 
     def warning(self) -> str:
         """Return what the action keeps and loses, or "" if it does not interrupt the guest."""
-        if self.ACTION in _HARMLESS:
-            return ""
-        return action_warning(self.viewer, self.ACTION) or "This may interrupt the guest."
+        return action_warning(self.viewer, self.ACTION)
 
     def notes(self) -> list[str]:
         """Return notes on saved memory that is lost, or on what a termination does to each disk."""
@@ -73,7 +72,9 @@ class _Action(VmForm):
 
 for _name in actions.names():
     _title = _TITLES.get(_name, _name.capitalize())
-    type(_title, (_Action,), {"NAME": f"vm-{_name}", "ACTION": _name, "TITLE": _title})
+    _warning = "" if _name in _HARMLESS else "This may interrupt the guest."
+    _facts = {"NAME": f"vm-{_name}", "ACTION": _name, "TITLE": _title, "WARNING": _warning}
+    type(_title, (_Action,), _facts)
 
 
 class Retry(Form):

@@ -63,8 +63,7 @@ class Schedule(VmForm):
 
     def warning(self) -> str:
         """Return the chosen action's own warning, adapted to scheduling; "" if it has none."""
-        action = self.values["ACTION"] or _FIRST
-        warning = action_warning(self.viewer, action) or FORMS[f"vm-{action}"].WARNING
+        warning = action_warning(self.viewer, self.values["ACTION"] or _FIRST)
         return warning and f"At that time, nobody is asked again. {warning}"
 
     def notes(self) -> list[str]:
