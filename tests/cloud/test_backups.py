@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.cloudlab import gates
+from lab.cloudlab import gates, writers
 from lab.cloudlab.cloud import DATASTORES, IMAGE_READY, Cloud, settle, vm_template
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
@@ -72,7 +72,7 @@ def test_a_file_comes_back_from_an_increment_during_which_the_leader_died(
     cloud: Cloud, zone: Servers, driver: str
 ) -> None:
     vault, image = Vault(cloud, driver), cloud.import_image("linux", guests.linux())
-    script = f'START_SCRIPT_BASE64 = "{b64encode(START_SCRIPT).decode()}"'
+    script = f'START_SCRIPT_BASE64 = "{b64encode(writers.SCRIPT.encode() + START_SCRIPT).decode()}"'
     template = vm_template(image, guests.LINUX_MEMORY_MB)
     template = template.replace("CONTEXT = [", f"CONTEXT = [{script}, ")
     extra = "FEATURES = [GUEST_AGENT = YES] BACKUP_CONFIG = [MODE = INCREMENT, FS_FREEZE = AGENT]"
@@ -85,6 +85,7 @@ def test_a_file_comes_back_from_an_increment_during_which_the_leader_died(
         guest.call("backup", -1, False)
 
     third, since = note(guest, "third"), time.time()
+    acknowledged = writers.check_linux(cloud.address(guest.vm))["acknowledged"]
     vault.limit(200)
     leader, _ = zone.leader()
     cloud.client = zone.client(avoiding=leader)
@@ -106,6 +107,7 @@ def test_a_file_comes_back_from_an_increment_during_which_the_leader_died(
         guest.call("restore", backup, -1, -1)
     guest.act("resume", State.RUNNING)
     assert note(guest) == third
+    assert writers.check_linux(cloud.address(guest.vm))["at_boot"] >= acknowledged
 
     guest.act("terminate-hard", State.DONE)
     made, _ = vault.restore_as_new(backup, cloud.find("datastore", "lab"), "INCREMENT_ID=1")

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from lab.cloudlab import gates
+from lab.cloudlab import gates, writers
 from lab.cloudlab.cloud import settle
 from lab.cloudlab.servers import Fault
 from lab.hostlab import guests
@@ -22,12 +22,12 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
 def populate(old: OldCloud, echo_port: int) -> dict:
     nas, shared = old.shared_datastores()
-    echo = f"#!/bin/sh\nnc {old.lab.address(1)} {echo_port} -e cat &"
+    echo = f"{writers.SCRIPT}nc {old.lab.address(1)} {echo_port} -e cat &"
     data = old.image("data", guests.tiny(), nas, type="DATABLOCK", persistent=True)
     db = [old.image("db", guests.linux(), nas), data]
     vms = {
         "web": old.boot("web", 0, [old.image("linux", guests.linux())], script=echo),
-        "db": old.boot("db", 1, db, datastore=shared, machine="pc"),
+        "db": old.boot("db", 1, db, datastore=shared, machine="pc", script=writers.SCRIPT),
     }
     for name, disks in (("web", (0, 0)), ("db", (0, 1))):
         for disk in disks:
@@ -103,6 +103,7 @@ def test_the_page_migrates_snapshots_and_terminates_a_guest(moved):
     moved.administrator.type(migration)
     web.wait()
     assert host_of(web).name == "node2"
+    writers.check_linux(moved.vms["web"].ip)
     after = web.page()
     assert (after["booted"], after["counter"]) == (before["booted"], before["counter"] + 1)
     assert len(moved.cloud.info("vm", web.vm).findall("SNAPSHOTS/SNAPSHOT")) == 3
@@ -125,6 +126,7 @@ def test_a_guest_on_shared_storage_takes_every_change(moved):
     db.change("detach", 1)
     db.shows(lambda it: list(it["disks"]) == ["vda"])
     migrate(db, live=True)
+    writers.check_linux(old.ip)
     assert db.page()["booted"] == before["booted"]
 
     data = moved.cloud.info("image", old.spec["DISK"][1]["IMAGE_ID"])

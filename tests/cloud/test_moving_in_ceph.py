@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from lab.cloudlab import writers
 from lab.cloudlab.cloud import settle
 from lab.cloudlab.guest import Guest
 from lab.hostlab import guests
@@ -60,7 +61,7 @@ def test_guests_on_ceph_are_adopted(lab, tmp_path):
     old, ceph = OldCloud(lab), Ceph(lab)
     ceph.start()
     system, (linux, tiny) = set_up(old, ceph)
-    web = old.boot("web", 0, [linux], datastore=system)
+    web = old.boot("web", 0, [linux], datastore=system, script=writers.SCRIPT)
     off, undeployed = (
         old.boot(state.lower(), 1, [tiny], datastore=system, state=state)
         for state in ("POWEROFF", "UNDEPLOYED")
@@ -86,6 +87,7 @@ def test_guests_on_ceph_are_adopted(lab, tmp_path):
         guest.change("disksnapshotdelete", 0, 0)
         guest.change("diskresize", 0, "100")
         assert guest.page()["booted"] == booted
+        writers.check_linux(web.ip)
         guest.act("terminate", State.DONE)
 
         guest = Guest(cloud, zone, off.oid, State.POWEROFF)
