@@ -42,7 +42,7 @@ WITHOUT_CREDENTIALS = """
     vm_accounting vm_backups backup_failures scheduled_actions backupjob_schedules guest_commands
     placements vmgroup_members object_references firewall_errors firewall_generations firewall_ports
     host_addresses host_bookings host_boots host_fences host_inventories host_leftovers
-    network_first_links
+    network_first_links object_tasks
     network_sweeps network_updates showback_imported showback_months volume_group_locks
     federation_app_jobs federation_app_progress federation_invitations federation_lost_writes
     federation_members federation_denials audit_records audit_senders data_migrations pool_control

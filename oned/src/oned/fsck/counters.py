@@ -18,6 +18,7 @@ _USES = (
         "open_orders",
         "iif(json_valid(body), json_extract(body, '$.order.sequence'), 0)",
     ),
+    ("object_tasks", "object_tasks", "id"),
     ("operations", "operations", "id"),
     ("placements", "placements", "epoch"),
     ("scheduled_actions", "scheduled_actions", "id + 1"),

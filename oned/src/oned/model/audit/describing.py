@@ -18,6 +18,7 @@ from oned.model.access.callers import SERVER, Caller
 from oned.model.audit import comparing, records
 from oned.model.audit.comparing import Stored, type_of
 from oned.model.audit.records import Details, Record
+from oned.model.calls import tasks
 from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Method, Parameter, Type
@@ -154,6 +155,7 @@ def build_record(
             error,
             omitted,
             changes if has_changes else [],
+            tasks.handles(call) if call else [],
         )
     )
     if len(details) > RECORD_MAX:

@@ -16,6 +16,7 @@ import msgspec
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.calls.tasks import Handle
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader, Statement
 from oned.model.tables.levels import Level
@@ -72,6 +73,7 @@ class Details(msgspec.Struct, omit_defaults=True):
     error: str = ""
     more_objects: int = 0
     changes: list[Change] = []
+    tasks: list[Handle] = []
 
 
 class Record(NamedTuple):

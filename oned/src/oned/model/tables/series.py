@@ -52,15 +52,6 @@ class Series:
         )
         return "".join([str(body) for (body,) in reversed(rows)])
 
-    def since(self, reader: Reader, oid: int, number: int) -> list[str]:
-        """Return an object's first ``READ_MAX`` pieces from the one with this number on."""
-        rows = reader.rows(
-            f"SELECT body FROM {self.table} WHERE oid >= ? AND oid < ?"  # noqa: S608  # a constant
-            " ORDER BY oid LIMIT ?",
-            (key(oid, number), key(oid + 1, 0), READ_MAX),
-        )
-        return [str(body) for (body,) in rows]
-
     def last_number(self, reader: Reader, oid: int) -> int:
         """Return the number of an object's newest piece, or -1 if it has none."""
         rows = reader.rows(

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from oned.fitness.clocks import JUMP_SECONDS, is_future
 from oned.model.accounts.users import User
+from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
 from oned.model.calls.failures import Code, Failure, FailureKind
@@ -35,7 +36,10 @@ _ID = types.Integer()
 
 
 class Receipts(NamedTuple):
-    """A user's answers by key, as JSON. The keys up to ``horizon`` have been dropped."""
+    """A user's answers by key, as JSON. The keys up to ``horizon`` have been dropped.
+
+    If a call began tasks, its value is a list of the answer and their handles.
+    """
 
     uid: int
     horizon: str = ""
@@ -75,10 +79,20 @@ def answer_to(reader: Reader, uid: int, key: str, now: float = math.inf) -> int 
         Failure: the key is so old that its receipt may have been dropped.
     """
     row = _at(RECEIPTS.get(reader, uid) or Receipts(uid), now)
-    answer: int | None = json.loads(row.body).get(key)
+    stored = json.loads(row.body).get(key)
+    answer: int | None = stored[0] if isinstance(stored, list) else stored
     if answer is None and key <= row.horizon:
         raise Failure(Code.ACTION, TOO_OLD, kind=FailureKind.UNKNOWN)
     return answer
+
+
+def tasks_by_key(row: Receipts) -> dict[str, list[tasks.Handle]]:
+    """Return the handles of the tasks that each call began. Calls without any are left out."""
+    return {
+        key: [(noun, oid, number) for noun, oid, number in stored[1:]]
+        for key, stored in json.loads(row.body).items()
+        if isinstance(stored, list)
+    }
 
 
 def first_id(answer: object) -> int:
@@ -116,7 +130,8 @@ def record(call: Call, uid: int, key: str, answer: int) -> None:
     """Append a user's receipt to ``call.changes``, and drop the oldest beyond ``KEPT``."""
     draft = Draft(call)
     row = _at(draft.get(RECEIPTS, uid) or Receipts(uid), call.now)
-    answers = json.loads(row.body) | {key: answer}
+    handles = tasks.handles(call)
+    answers = json.loads(row.body) | {key: [answer, *handles] if handles else answer}
     horizon = row.horizon
     if len(answers) > KEPT:
         del answers[oldest := min(answers)]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft, save
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
@@ -16,7 +16,15 @@ from oned.model.common.resource import Resource
 from oned.model.pools.names import Flaw
 from oned.resources import clusters
 from oned.resources.clusters import DEFAULT, Cluster
-from oned.resources.hosts import fences, findings, inventory, inventory_xml, records, reports
+from oned.resources.hosts import (
+    fences,
+    findings,
+    flushes,
+    inventory,
+    inventory_xml,
+    records,
+    reports,
+)
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
 from oned.resources.settings import dedication_settings, ha_settings, host_settings
 from oned.resources.settings.vm_settings import defaults
@@ -176,5 +184,6 @@ def _status(call: Call, oid: int, status: int) -> int:
     if host.state == OFFLINE:
         host.share.update(dict.fromkeys(("TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU"), 0))
     fences.show(host, fences.load(call.reader, oid))
-    save(call, host)
+    with Draft(call) as draft:
+        flushes.record(draft, draft.update(host))
     return oid

@@ -10,7 +10,7 @@ from oned.agent.protocol.disks import MB
 from oned.agent.protocol.expectations import IMAGE, Expected
 from oned.agent.protocol.uploads import EndUpload
 from oned.model.access.permissions import Right
-from oned.model.calls import ordering
+from oned.model.calls import ordering, tasks
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error
@@ -90,6 +90,9 @@ def order(
         draft, image, target, work, created=image.regtime, timeout_seconds=seconds, purpose=purpose
     )
     draft.put(orders.ROWS, new.row(orders.name(new.kind, new.oid)))
+    if draft.call.method.startswith("one."):  # The leader's own orders only continue a task.
+        tasks.cancel(draft, tasks.Subject.IMAGE, image.oid)
+        tasks.begin(draft, tasks.Subject.IMAGE, image.oid)
 
 
 def _timeout_seconds(image: Image, work: Work) -> int:
@@ -265,3 +268,4 @@ def drop(draft: Draft, image: Image) -> None:
     uefi_variables.delete(draft, image.oid)
     verbs.remove(draft, RESOURCE, image)
     draft.delete(orders.ROWS, orders.name(Image.KIND.root, image.oid))
+    tasks.cancel(draft, tasks.Subject.IMAGE, image.oid)

@@ -7,11 +7,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 
 from oned.agent.protocol import TOKEN_FILE, Order, Result
 from oned.model.accounts import protection
+from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure
 from oned.model.common import sealing
 from oned.model.pools import xml
 from oned.model.tables import at_rest, orders
@@ -63,8 +66,25 @@ def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
     stored = draft.get(orders.ROWS, orders.name(sent.kind, sent.oid))
     if stored and (row := OpenOrder.parse(stored.body)).order["id"] == sent.order["id"]:
         draft.delete(orders.ROWS, stored.name)
-        apply = _IMAGE_FINISHERS.get(row.purpose, images.finish)
-        (apps.finish if row.kind == App.KIND.root else apply)(draft, row, result)
+        if row.kind == App.KIND.root:
+            apps.finish(draft, row, result)
+            return
+        running = tasks.running(draft, tasks.Subject.IMAGE, row.oid)
+        _IMAGE_FINISHERS.get(row.purpose, images.finish)(draft, row, result)
+        if running and (cause := _failure_of_image(draft, row.oid, result)):
+            tasks.end(draft, running, tasks.Status.FAILED, cause)
+        elif running and not draft.get(orders.ROWS, stored.name):
+            tasks.end(draft, running, tasks.Status.DONE)
+
+
+def _failure_of_image(draft: Draft, oid: int, result: Result) -> str:
+    """Return why an image's task has failed with the ``result`` just applied; "" if it has not."""
+    if result["outcome"] != "done":
+        return result["message"] or result["outcome"]
+    with suppress(Failure):  # The image is deleted.
+        if (image := draft.edit(images.Image, oid)).has_failed:
+            return image.template.get("ERROR")
+    return ""
 
 
 def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:

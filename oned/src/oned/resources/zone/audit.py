@@ -12,6 +12,7 @@ from oned.model.accounts import groups, users
 from oned.model.audit import describing, histories, records
 from oned.model.audit.audiences import Tenant
 from oned.model.audit.records import RECORDS, Record
+from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.failures import unauthorized, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type
@@ -33,6 +34,7 @@ _START = (
     " (SELECT id FROM audit_records WHERE id > ? AND id < ? ORDER BY id DESC LIMIT ?)"
 )
 _ANY = -1
+_WITH_TASKS = ("vm", "image", "backupjob", "marketapp")
 _ACCOUNTS = {"user": users.KIND, "group": groups.KIND}
 _Conditions = dict[str, tuple[Value, ...]]
 
@@ -134,7 +136,8 @@ def newest(
 
     Returns:
         A list of ``(time, fields)``, newest first, and the value of ``before`` with which to
-        continue. That value is 0 if nothing was left to search.
+        continue. That value is 0 if nothing was left to search. The field "tasks" has the handles
+        of the work that the call began.
     """
     after = _first_visible(call, after)
     start = int(call.reader.rows(_START, (after, before, SEARCHED_RECORDS))[0][0] or 0)
@@ -147,8 +150,25 @@ def newest(
         has_object = " OR instr(objects, ?)" * len(wanted)
         conditions[f"caller_id = ? OR instr(details, ?){has_object}"] = named
     page, stopped_at = _select(call, conditions, "id DESC", search.most)
-    matches = [(time, record) for time, record in page if _is_sought(record, search)]
+    matches = [
+        (record.time, fields | {"tasks": _handles(record, fields)})
+        for record, fields in page
+        if _is_sought(fields, search)
+    ]
     return matches, stopped_at or start
+
+
+def _handles(record: Record, fields: dict[str, Any]) -> list[tasks.Handle]:
+    """Return the handles of a record's tasks.
+
+    ``UNTRACKED`` replaces those on objects that are not in the redacted ``fields``, and those that
+    a record from a lower zone level may lack.
+    """
+    details = records.DECODER.decode(record.details)
+    visible = {(subject["type"], subject["id"]) for subject in fields["objects"]}
+    if not (details.changes or record.is_note) and any(noun in _WITH_TASKS for noun, _ in visible):
+        return [tasks.UNTRACKED]
+    return [handle if handle[:2] in visible else tasks.UNTRACKED for handle in details.tasks]
 
 
 def _is_sought(record: dict[str, Any], search: Search) -> bool:
@@ -196,11 +216,11 @@ def _first_visible(call: Call, after: int) -> int:
 
 def _select(
     call: Call, conditions: _Conditions, order: str, most: int
-) -> tuple[list[tuple[int, dict[str, Any]]], int]:
+) -> tuple[list[tuple[Record, dict[str, Any]]], int]:
     """Read up to ``most`` records that meet all SQL ``conditions``. ``order`` follows ORDER BY.
 
     Returns:
-        The time and the fields of each, as far as the caller may see it; and the ID at which the
+        Each record with its fields, as far as the caller may see it; and the ID at which the
         page was full, or 0 if it was not.
     """
     tenant = None if call.caller.is_admin else Tenant(call)
@@ -216,7 +236,7 @@ def _select(
     with closing(rows):
         for count, record in enumerate(map(Record._make, rows), 1):
             if fields := tenant.shown(record) if tenant else records.shown(record):
-                page.append((record.time, fields))
+                page.append((record, fields))
             size += len(record.details)
             if count == most or size > PAGE_CHARACTERS:
                 return page, record.id

@@ -4,7 +4,7 @@ import pytest
 from lxml import etree
 
 from oned.resources.vms.lifecycle import KINDS
-from oned.resources.vms.methods import outcomes
+from oned.resources.vms.methods import endings
 from tests.oned.resources.support.backup_zone import VAULT, Backups
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
 from tests.oned.resources.support.life_cycle import Cloud, drain
@@ -74,7 +74,7 @@ def test_the_schedulers_deployment_counts_and_a_retry_has_its_own_outcome(cloud,
     assert retry() == "open"
     drain(cloud)
     assert (recreate(), retry()) == ("failed PREPARE: Disk full", "done")
-    assert set(outcomes._PLACING) <= set(KINDS)
+    assert set(endings._PLACING) <= set(KINDS)
 
 
 def test_a_cancelled_migration_fails_without_any_error(cloud, known):

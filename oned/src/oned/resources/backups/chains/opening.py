@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from oned.model.calls import tasks
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.tables import counters, orders
@@ -77,4 +78,5 @@ def _requeue_running(draft: Draft) -> None:
         order = OpenOrder.parse(row.body)
         if order.kind == Image.KIND.root and order.purpose in backups.PURPOSES:
             draft.delete(orders.ROWS, row.name)
+            tasks.cancel(draft, tasks.Subject.IMAGE, order.oid)
             images.unlock(draft, draft.edit(Image, order.oid))

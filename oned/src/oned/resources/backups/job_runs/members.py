@@ -6,12 +6,13 @@ from collections.abc import Callable, Collection, Mapping
 from functools import cache
 
 from oned.model.access.permissions import Right
+from oned.model.calls import tasks
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error, not_found
 from oned.model.common import checks
-from oned.resources.backups.job_runs import survey
+from oned.resources.backups.job_runs import endings, survey
 from oned.resources.backups.job_runs.survey import Member
 from oned.resources.datastores import Datastore
 from oned.resources.vm_sets.backupjobs.attributes import DATASTORE_ID
@@ -78,6 +79,7 @@ def cancel(draft: Draft, job: BackupJob) -> None:
             backup_queue.cancel(draft, backup)
     job.outdated_vms = set()
     job.backing_up_vms = set()
+    endings.cancel(draft, job)
 
 
 def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
@@ -125,6 +127,7 @@ def _enqueue(
     egid = callers.group_for(draft.call, job)
     if is_narrowed := egid != job.egid:
         _check_datastore(call, job)
+    tasks.begin(draft, tasks.Subject.BACKUPJOB, job.oid)
     job.error_vms = set()
     job.template.remove("ERROR")
     reset = int(checks.is_yes(job.template, "RESET"))

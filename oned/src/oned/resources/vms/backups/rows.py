@@ -112,7 +112,8 @@ def end(draft: Draft, backup: Backup, error: str | None) -> None:
 def _log_end(draft: Draft, backup: Backup, error: str | None) -> None:
     """Write a backup's outcome to the log of its VM, if that exists. ``error`` is as in ``end``."""
     if vm := Vm.load(draft.call.reader, backup.vm):
-        stage = events.Stage.DONE if error == "" else events.Stage.FAILED
+        stages = {"": events.Stage.DONE, None: events.Stage.CANCELLED}
+        stage = stages.get(error, events.Stage.FAILED)
         result = {"": "is complete", None: "was cancelled"}.get(error, f"has failed: {error}")
         event = events.Event(events.BACKUP, "backup", stage)
         transitions.log(draft, vm, "I", f"The backup {result}", event)

@@ -17,6 +17,7 @@ from oned.resources.vms import callers
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.history import transitions
+from oned.resources.vms.history.events import CREATION, Event, Stage
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import file_images, initial_tpm, volumes
@@ -72,7 +73,9 @@ def submit(draft: Draft, vm: Vm, state: State, *, cause: str) -> None:
     """
     with demand.recounted(draft, vm, check=vm.lifecycle_state is State.INIT):
         vm.state, vm.lcm_state = state.value
-    transitions.log(draft, vm, "I", f"{cause}; new state is {state.name}")
+    stage = Stage.QUEUED if state in (State.PENDING, State.CLONING) else Stage.DONE
+    event = Event(0, CREATION, stage).requested_by(draft.call)
+    transitions.log(draft, vm, "I", f"{cause}; new state is {state.name}", event)
 
 
 def readiness(call: Call, vm: Vm) -> State:

@@ -20,6 +20,12 @@ BACKUP = -1
 FIREWALL = "firewall"
 """The kind of event for a change of security groups. Only its start is logged."""
 
+CREATION = "create"
+"""The kind of event for a new VM, which is either queued or, if it is on hold, done."""
+
+SCHEDULE = "schedule"
+"""The kind of event for a refused scheduled action, whose ID takes the place of an operation's."""
+
 
 class Stage(StrEnum):
     """What has happened to an operation."""
@@ -33,6 +39,12 @@ class Stage(StrEnum):
 
     DONE = "done"
     FAILED = "failed"
+    CANCELLED = "cancelled"
+    SUPERSEDED = "superseded"
+    """Another operation has taken its place."""
+
+    REFUSED = "refused"
+    """The leader could not begin it for a schedule or a backup job."""
 
 
 class Event(NamedTuple):
@@ -52,3 +64,7 @@ class Event(NamedTuple):
     def requested_by(self, call: Call) -> Event:
         """Return a copy that names the call's method and user."""
         return self._replace(method=call.method, uid=call.caller.uid)
+
+
+UNQUEUED = Event(0, "queue", Stage.DONE)
+"""The VM no longer waits for the scheduler. With the stage FAILED, its images were not copied."""

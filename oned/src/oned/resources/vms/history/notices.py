@@ -8,6 +8,7 @@ from __future__ import annotations
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
 from oned.resources.vms.history import transitions
+from oned.resources.vms.history.events import Event
 from oned.resources.vms.model import Vm
 
 _SEPARATOR = " | "
@@ -23,10 +24,10 @@ def as_shown(text: str) -> str:
     return text.replace("|", "/").strip()
 
 
-def show(draft: Draft, vm: Vm, marker: str, message: str) -> None:
-    """Add or replace a notice, and log it. ``message`` contains ``marker``."""
+def show(draft: Draft, vm: Vm, marker: str, message: str, *events: Event) -> None:
+    """Add or replace a notice, and log it with ``events``. ``message`` contains ``marker``."""
     _replace(vm, marker, dated(as_shown(message), draft.call.now))
-    transitions.log(draft, vm, "E", message)
+    transitions.log(draft, vm, "E", message, *events)
 
 
 def remove(vm: Vm, marker: str) -> None:

@@ -49,7 +49,7 @@ def warn(draft: Draft, vm: Vm, *texts: str) -> None:
         log(draft, vm, "W", text)
 
 
-def explain(draft: Draft, vm: Vm, attribute: str, message: str) -> None:
+def explain(draft: Draft, vm: Vm, attribute: str, message: str, *events: Event) -> None:
     """Set ``attribute`` of the user template, such as ERROR, to a dated message, and log it."""
     vm.template.set(attribute, dated(message, draft.call.now))
-    log(draft, vm, "E" if attribute == "ERROR" else "W", message)
+    log(draft, vm, "E" if attribute == "ERROR" else "W", message, *events)

@@ -273,8 +273,11 @@ def transition(run: Run, cause: str, *, check: bool = False) -> Iterator[None]:
     """
     state = run.state
     orders = dict(run.orders)
+    operations = reporting.in_progress(run)
+    was_queued = reporting.is_queued(run)
     with demand.recounted(run.draft, run.vm, check=check):
         yield
+    reporting.note_displaced(run, operations, was_queued=was_queued)
     if run.has(Role.HOME):
         run.resize_home()
     if run.state is not state:

@@ -1,13 +1,13 @@
 """Collects the *events* that tell clients when an operation starts, and how it ends.
 
-Each function adds one event to ``run.events``. ``engine.transition`` writes them to the VM's log.
+The ``note`` functions add to ``run.events``, which ``engine.transition`` writes to the VM's log.
 """
 
 from __future__ import annotations
 
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
-from oned.resources.vms.history.events import Event, Stage
+from oned.resources.vms.history.events import UNQUEUED, Event, Stage
 from oned.resources.vms.lifecycle.declaration import Operation, is_idle
 from oned.resources.vms.lifecycle.run import RETIRE, Run
 
@@ -49,3 +49,34 @@ def note_late_result(run: Run, order: OpenOrder) -> None:
     """Add a DONE or FAILED event to ``run`` for the earlier operation that sent ``order``."""
     stage = Stage.FAILED if run.problem else Stage.DONE
     run.events.append(Event(order.operation, order.purpose, stage))
+
+
+def is_queued(run: Run) -> bool:
+    """Return True if the VM waits for the scheduler, or first for its images."""
+    return bool(run.vm.resched) or run.state in (State.PENDING, State.CLONING)
+
+
+def in_progress(run: Run) -> dict[int, str]:
+    """Return the kinds of the VM's open operations by their IDs.
+
+    A hidden operation, such as a reboot, may have only its order left.
+    """
+    kinds = {order.operation: order.purpose} if (order := run.awaited) else {}
+    if run.open:
+        kinds[run.open.id] = run.open.kind
+    return kinds
+
+
+def note_displaced(run: Run, former: dict[int, str], *, was_queued: bool) -> None:
+    """Record the operations that a transition has dropped, and the end of a wait for a host.
+
+    ``former`` and ``was_queued`` are the results of ``in_progress`` and ``is_queued`` before it.
+    """
+    ended = (Stage.DONE, Stage.QUEUED, Stage.FAILED)
+    for operation in sorted(former.keys() - in_progress(run).keys()):
+        if not any(event.operation == operation and event.stage in ended for event in run.events):
+            run.events.append(Event(operation, former[operation], Stage.SUPERSEDED))
+    # A network's update marks the VM for rescheduling again, after the transition.
+    if was_queued and not is_queued(run) and not (run.open and run.open.kind == "network-update"):
+        has_failed = run.state is State.CLONING_FAILURE
+        run.events.append(UNQUEUED._replace(stage=Stage.FAILED) if has_failed else UNQUEUED)

@@ -101,7 +101,9 @@ def visit(call: Call, oid: int) -> None:
                 if vm:
                     moves.settle(draft, vm)
                 if vm and vm.lifecycle_state.exists and vm.backups.job == backup.job:
-                    transitions.explain(draft, draft.update(vm), "ERROR", f"BACKUP: {failure.text}")
+                    event = Event(0, "backup", Stage.REFUSED).requested_by(call)
+                    error = f"BACKUP: {failure.text}"
+                    transitions.explain(draft, draft.update(vm), "ERROR", error, event)
 
 
 def _start(draft: Draft, vm: Vm, backup: Backup) -> None:

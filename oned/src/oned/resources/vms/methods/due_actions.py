@@ -20,6 +20,7 @@ from oned.model.tables.table import Table
 from oned.model.vm_states import State
 from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.history import notices, transitions
+from oned.resources.vms.history.events import SCHEDULE, Event, Stage
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.methods import actions, backup_queue
 from oned.resources.vms.model import Vm
@@ -75,10 +76,12 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
             code = refusal.code if isinstance(refusal, Failure) else Code.INTERNAL
             # Only the text says whose right is missing.
             cause = refusal if code is Code.AUTHORIZATION else refusal.reason
-            refusals.append(f"{action.title} is refused: {cause}")
+            refused = Event(action.id, SCHEDULE, Stage.REFUSED)
+            refusals.append((f"{action.title} is refused: {cause}", refused))
             if not action.message.endswith(str(refusal)):
                 draft.put(SCHEDULES, action._replace(message=dated(str(refusal), call.now)))
-                transitions.log(draft, vm, "W", f"{action.title} will be retried: {refusal}")
+                line = f"{action.title} will be retried: {refusal}"
+                transitions.log(draft, vm, "W", line, refused.requested_by(call))
                 call.audit_event = event._replace(error=code.name)
         else:
             call.audit_event = event
@@ -89,7 +92,10 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
             # In this order, because a VM that ends deletes its actions.
             draft.commit(*started)
             return
-    _show(draft, vm, next(iter(refusals), ""))
+    if refusals:
+        _show(draft, vm, *refusals[0])
+    else:
+        _show(draft, vm, "")
     draft.commit()
 
 
@@ -104,7 +110,7 @@ def _in_turn(due: list[ScheduledAction]) -> list[ScheduledAction]:
     return [action for action in due if action not in waiting] + waiting
 
 
-def _show(draft: Draft, vm: Vm, refusal: str) -> None:
+def _show(draft: Draft, vm: Vm, refusal: str, *events: Event) -> None:
     """Show ``refusal``, the reason why a scheduled action cannot run, in the VM's ERROR.
 
     An empty ``refusal`` removes the earlier message. Nothing is added while the VM is pending,
@@ -117,7 +123,7 @@ def _show(draft: Draft, vm: Vm, refusal: str) -> None:
     if not refusal:
         notices.remove(draft.update(vm), _NOTICE)
     elif not (state.is_changing or state in (State.PENDING, State.CLONING)):
-        notices.show(draft, draft.update(vm), _NOTICE, _NOTICE + refusal)
+        notices.show(draft, draft.update(vm), _NOTICE, _NOTICE + refusal, *events)
 
 
 def _start(call: Call, event: AuditEvent, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
