@@ -36,8 +36,8 @@ _PART = r"(?:^|(?<= \| ))"
 _DATE = re.compile(rf"{_PART}\w{{3}} (\w{{3}}) ([ \d]\d) (\d\d):(\d\d):(\d\d) (\d{{4}}): ")
 """Matches the date prefix that ``failures.dated`` writes."""
 _ACTION = re.compile(rf"{_PART}([A-Z][A-Z_-]{{3,30}}): ")
-_SCHEDULED = re.compile(r"SCHED_ACTION: scheduled action \d+ \(([a-z-]+)\)")
-_USER = re.compile(r"User \[(\d+)\] : ")
+_SCHEDULED = re.compile(r"(?:^|SCHED_ACTION: )scheduled action \d+ \(([a-z-]+)\)")
+_USER = re.compile(r"User \[\d+\] (: )?")
 _HOST_IDS = re.compile(r" on hosts: \d+(?:,\d+)*(?:,\.\.\.)?(?=;|$)")
 _STATE = re.compile(rf"(?:(?<= state )|(?<= state is ))(?:{'|'.join(State.__members__)})\b")
 
@@ -48,7 +48,7 @@ def plain(message: str) -> str:
     text = _SCHEDULED.sub(lambda match: f"The scheduled “{tasks.of_operation(match[1])}”", text)
     text = _ACTION.sub(lambda match: f"{tasks.of_operation(match[1].lower())}: ", text)
     text = _STATE.sub(lambda match: f"“{wording.state(match[0])}”", _HOST_IDS.sub("", text))
-    text = _USER.sub(r"User \1: ", text)
+    text = _USER.sub(lambda match: "" if match[1] else "The user is ", text)
     for phrase, replacement in PHRASES.items():
         text = text.replace(phrase, replacement)
     return text

@@ -168,9 +168,10 @@ def of_ending(oid: int, first: Line, ending: endings.Ending) -> TaskState:
     last = ending.line
     reason = messages.plain(ending.message)
     if ending.status == "cancelled" and last and not ending.errors:
-        successor = last.start
-        is_replaced = successor and successor.stage is Stage.STARTED and successor.kind != "resched"
-        reason = f"Replaced by “{labels.of_operation(successor.kind)}”" if successor and is_replaced else ""
+        reason = ""
+        if (successor := last.start) and successor.stage is Stage.STARTED:
+            action = "unresched" if successor.kind == "resched" else successor.kind
+            reason = f"Replaced by “{labels.of_operation(action)}”"
     return TaskState(
         {"open": "running", "unknown": "accepted"}.get(ending.status, ending.status),
         reason,

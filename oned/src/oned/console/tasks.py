@@ -41,6 +41,7 @@ _METHODS = {
     "audit.left_out": "Calls that were too many to record",
     "backup": "Download a backup of the zone",
     "backupjob.priority": "Set priority",
+    "backupjob.run": "Back up",
     "cluster.plandelete": "Delete plan",
     "cluster.planexecute": "Carry out plan",
     "federation.cleanup": "Clean up after a shared object",

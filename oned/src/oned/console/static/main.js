@@ -1,6 +1,7 @@
 // The frame around the pages: routing, navigation, and the state of the connection.
 
 import { clearNotices } from "./actions.js";
+import { updateTasks } from "./tasks.js";
 import { live, request } from "./connection.js";
 import { closeDialogs } from "./dialogs.js";
 import { h, patch } from "./dom.js";
@@ -35,7 +36,7 @@ function losePatience() {
 function leave() {
   page?.kind.leave?.(page);
   page = null;
-  live.answers = { account: live.answers.account };
+  live.answers = { account: live.answers.account, submitted: live.answers.submitted };
   live.want({});
 }
 
@@ -169,6 +170,9 @@ addEventListener("keydown", (event) => {
     search.focus();
   }
 });
-live.changed = redraw;
+live.changed = () => {
+  updateTasks();
+  redraw();
+};
 applyTheme();
 draw();

@@ -61,6 +61,7 @@ export const taskResult = (task) => [badge(...toneAndWord(task)), " ", muted(tim
 const followed = new Map();
 let lastSerial = 0;
 let batch = 0;
+let isRestored = false;
 
 /** Subscribe to the tasks of all followed submits, or unsubscribe if there are none. */
 function subscribe() {
@@ -72,7 +73,7 @@ function subscribe() {
 }
 
 /**
- * Call `changed` with the state of a successful submit's task, until it has ended. Returns a function that stops this.
+ * Call `changed` with the state of a successful submit's task, until it has ended.
  * @param {{ key: string, level: number }} answer
  * @param {(task: Task) => void} changed
  */
@@ -80,7 +81,6 @@ export function followTask({ key, level }, changed) {
   if (level < LEVEL) changed({ status: "accepted" });
   else followed.set(key, { serial: ++lastSerial, changed });
   subscribe();
-  return () => unfollow(key);
 }
 
 /** @param {string} key */
@@ -92,6 +92,7 @@ function unfollow(key) {
 
 /** Pass the latest states to the followers of tasks. Call it whenever the live data changes. */
 export function updateTasks() {
+  if (!isRestored && userName()) restoreNotices();
   const submitted = /** @type {Record<string, { data?: Submitted }>} */ (live.answers).submitted?.data;
   for (const [key, { serial, changed }] of followed) {
     if (live.state === "logged-out") unfollow(key);
@@ -127,6 +128,7 @@ const userName = () => /** @type {Record<string, { data?: { user: string } }>} *
 
 /** Show the notices that this user was following before the page was reloaded, and forget those of others. */
 function restoreNotices() {
+  isRestored = true;
   for (const name of Object.keys(sessionStorage).filter((stored) => stored.startsWith(STORAGE_PREFIX)).sort()) {
     const [user, title] = JSON.parse(sessionStorage.getItem(name) ?? "[]");
     if (user === userName()) taskNotice(title, { key: name.slice(STORAGE_PREFIX.length), level: LEVEL, notes: [] });

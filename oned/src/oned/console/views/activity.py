@@ -1,8 +1,8 @@
-"""Console views of recent events: calls from the audit trail, and errors from the logs of VMs.
+"""Console views of recent events: audited calls with the ends of their tasks, and failures.
 
 A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
 its ``stamp`` changes. Its query may name a VM or a search term, and a *filter*: "changes",
-"refused" (only refused calls) or "failed" (only errors of VMs).
+"refused" (only refused calls) or "failed" (only errors of VMs, and other objects' failed tasks).
 """
 
 from __future__ import annotations
@@ -12,14 +12,15 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import islice
 
-from oned.console import messages, tasks
+from oned.console import tasks
 from oned.console.cache import Column
 from oned.console.names import Names, kinds
 from oned.console.selection import Selection
-from oned.console.viewer import parse
-from oned.console.views import columns
-from oned.console.views.base import Json, Paced, View
+from oned.console.task_states import TaskState
+from oned.console.views import columns, failed_tasks, task_progress
+from oned.console.views.base import Json, Paced
 from oned.console.views.pools import POOLS
+from oned.console.views.task_progress import TaskView
 from oned.model.accounts import users
 from oned.model.audit import comparing, describing, records, sentences
 from oned.model.audit.records import RECORDS
@@ -28,6 +29,7 @@ from oned.model.calls.failures import wrong_parameter
 from oned.model.pools import objects
 from oned.model.tables import series
 from oned.model.tables.entry import Value
+from oned.resources.vms.history import lines
 from oned.resources.vms.model import Vm
 from oned.resources.zone import audit
 from oned.transactions.database import ReplicatedDatabase
@@ -88,7 +90,7 @@ class _LastLoggedError:
         return _LINE_TIME(line) if line else 0
 
 
-class ActivityView(View):
+class ActivityView(TaskView):
     """A page of events, newest first. ``id`` is a VM, and ``search`` a user's or object's name.
 
     The trail has no index. It is searched once, in steps; later reads see only its new records.
@@ -124,15 +126,15 @@ class ActivityView(View):
         return _LastLoggedError(self.viewer.services.database)
 
     def stamp(self) -> Hashable:
-        """Return a value that changes with the audit table, and with the queried VM or any VM."""
+        """Return a value that changes with the audit table, tasks, and the queried or any VM."""
         journal = self.shared.journal
         table = Vm.KIND.table
         oid = self.query.id
         vms = journal.of(table, oid) if oid >= 0 else journal.latest(table)
-        return self.viewer.versions(RECORDS.name), vms
+        return self.viewer.versions(RECORDS.name), vms, self._task_stamp()
 
     async def read(self) -> Json:
-        """Return one page of audit records and VM errors, newest first, with paging flags.
+        """Return one page of audit records and failures, newest first, with paging flags.
 
         Results are cached in the view for the next read. Raises ``Failure`` for an unknown filter.
         """
@@ -151,19 +153,38 @@ class ActivityView(View):
         end = min(query.offset + query.limit, ROWS_MAX)
         await self._read_records(subjects, end + 1)
         self._failures = await self._read_failures(names, subjects, end + 1)
+        failures = list(self._failures)
+        if query.group != "refused" and query.id < 0:
+            call = viewer.call()
+            failures += await failed_tasks.of_objects(call, names, subjects, query.until, end + 1)
         # A failure follows the call that it belongs to, also within the same second.
-        events = [(failure["time"], failure) for failure in self._failures] + self._records
+        events = [(failure["time"], failure) for failure in failures] + self._records
         events.sort(key=lambda event: event[0], reverse=True)
-        shown = [
-            _of_record(names, time, event) if "call" in event else _with_vm(names, event)
-            for time, event in events[query.offset : end]
-        ]
         return {
-            "rows": shown,
+            "rows": await self._rows(names, events[query.offset : end]),
             "has_more": len(events) > end,
             "is_last_page": end == ROWS_MAX,
             "is_recorded": viewer.services.audit.is_enabled and viewer.call().has(RECORDS.level),
         }
+
+    async def _rows(self, names: Names, events: list[tuple[int, Json]]) -> list[Json]:
+        """Convert a page of records and failures to rows, without failures that a call's row shows.
+
+        Those are left out only after paging, so that no row can slip between two pages.
+        """
+        states = await self._read_tasks([event.get("tasks", ()) for _, event in events])
+        reported = {error for state in states for error in state.errors}
+        rows = []
+        for (time, event), state in zip(events, states, strict=True):
+            if "call" in event:
+                rows.append(_with_state(_of_record(names, time, event), state))
+            elif event["source"] not in reported:
+                if "seconds" not in event:  # The event is cached until its VM changes.
+                    call = self.viewer.call()
+                    event.update(failed_tasks.operation_of(call, event["id"], event["source"][1]))
+                    await pause()
+                rows.append(_of_failure(names, event))
+        return rows
 
     async def _subjects(self, names: Names) -> list[tuple[str, int]] | None:
         """Return the type and ID of the queried VM, or of the objects named like the search term.
@@ -241,12 +262,9 @@ class ActivityView(View):
         Only the last ``ERRORS_OF_A_VM`` are read.
         """
         reader = self.viewer.services.database.reader
-        text = series.LOG.read(reader, oid, having=_ERROR_LINE, most=ERRORS_OF_A_VM)
-        for at, entry in reversed(list(enumerate(parse(f"<LOG>{text}</LOG>")))):
-            time = int(entry.findtext("TIME", "0"))
-            if entry.findtext("SEVERITY") == "E" and time < (self.query.until or time + 1):
-                reason = messages.plain(entry.findtext("MESSAGE", ""))
-                yield {"key": f"{oid}-{at}", "vm": oid, "time": time, "reason": reason}
+        for line in lines.newest(reader, oid, _ERROR_LINE, ERRORS_OF_A_VM):
+            if not self.query.until or line.time < self.query.until:
+                yield failed_tasks.of_line(oid, line)
 
 
 class RecentActivityView(Paced, ActivityView):
@@ -270,7 +288,7 @@ class RecentActivityView(Paced, ActivityView):
         for failure in self._failures:
             if failure["time"] > since:
                 last.setdefault(failure["vm"], failure)
-        failures = [_with_vm(names, latest) for latest in islice(last.values(), RECENT_VMS)]
+        failures = [_of_failure(names, latest) for latest in islice(last.values(), RECENT_VMS)]
         return shown | {"failures": failures}
 
 
@@ -289,9 +307,24 @@ def _object(names: Names, noun: str, oid: int) -> Json:
     return {"type": noun, "noun": word, "id": oid, "name": names.of(noun, oid)}
 
 
-def _with_vm(names: Names, failure: Json) -> Json:
-    """Return the event row for a logged error: marked as failed, with its VM as the object."""
-    return failure | {"result": "failed", "object": _object(names, "vm", failure["vm"])}
+def _of_failure(names: Names, failure: Json) -> Json:
+    """Complete the event row of a stored failure with its status and object."""
+    subject = _object(names, failure["source"][0], failure["id"])
+    return failure | {"result": "failed", "status": "failed", "object": subject, "others": []}
+
+
+def _with_state(row: Json, state: TaskState) -> Json:
+    """Add the state of a call's tasks to its row. ``result`` is kept for pages of release 0.5."""
+    if row["result"] == "refused":
+        is_explained = state.status == "refused"
+        return row | {
+            "status": "refused",
+            "reason": state.reason if is_explained else row["reason"],
+        }
+    if state.status == "refused":  # A scheduled action had nothing to do, and another was refused.
+        state = TaskState("done")
+    result = "failed" if state.status == "failed" else "accepted"
+    return row | task_progress.shown(state) | {"result": result, "task": state.label or row["task"]}
 
 
 def _refusal(method: str, error: str) -> str:

@@ -29,13 +29,13 @@ def of_line(oid: int, line: Line) -> Json:
 
 
 def operation_of(call: Call, oid: int, number: int) -> Json:
-    """Return the label and duration of the operation that failed with this error line, or {}."""
+    """Return the label and duration of the operation that failed with this error line, if any."""
     for first in lines.newest(call.reader, oid, "<STAGE>started<", _STARTS_TRIED, number):
         ending = endings.find(call, oid, first)
         if first.start and number in ending.errors:
             seconds = task_states.of_ending(oid, first, ending).seconds
             return {"task": labels.of_operation(first.start.kind), "seconds": seconds}
-    return {}
+    return {"seconds": None}
 
 
 async def of_objects(

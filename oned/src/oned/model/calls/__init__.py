@@ -17,5 +17,6 @@ reason_codes      names the errors that code has to recognise; ``compat`` infers
                   the texts of earlier releases
 slices            splits long work into steps; ``long_changes`` uses that to change many objects
 effects           side effects that a call can request; ``ordering`` builds orders for hosts
+tasks             links a call to the work that continues after it, and stores how that ends
 data_migrations   converts stored rows to a new format
 """

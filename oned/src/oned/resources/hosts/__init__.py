@@ -6,6 +6,7 @@ cut it off from storage.
 
 - ``model``, ``methods``: the stored object and its API. Begin here.
 - ``reports``: updates a host from its report.
+- ``flushes``: records the VMs of a host that is disabled.
 - ``outlines``: reads a few fields of a host cheaply.
 - ``inventory``, ``inventory_xml``: NUMA nodes and PCI devices.
 - ``fences``, ``findings``, ``records``: the state of fencing, check results, and other rows.

@@ -2,12 +2,12 @@
 
 import { h } from "../dom.js";
 import { count, moment } from "../format.js";
-import { PAGE_ROWS, badge, card, choices, empty, heading, link, muted, named, searchBox, table } from "../widgets.js";
+import { taskResult } from "../tasks.js";
+import { PAGE_ROWS, card, choices, empty, heading, link, muted, named, searchBox, table } from "../widgets.js";
 import { vmHeading, vmViews } from "./vm.js";
 
 const PATHS = { vm: "vms", template: "templates", image: "images", marketapp: "apps", datastore: "datastores", vnet: "networks", secgroup: "secgroups", host: "hosts", user: "users", group: "groups" };
 const WAYS = { api: "API", console: "Console", onegate: "From the guest", schedule: "On a schedule", backupjob: "Backup job" };
-const RESULTS = { accepted: ["plain", "Accepted"], refused: ["warn", "Refused"], failed: ["bad", "Failed"] };
 const FILTERS = [["", "All"], ["changes", "Changes"], ["failed", "Failed"], ["refused", "Refused"]];
 
 const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
@@ -28,7 +28,7 @@ function author({ user, via, service, address, author: source }) {
 export function events(page, rows, { hasObjects = true, hasChanges = false } = {}) {
   return table({
     Task: (it) => (it.task ? named(it.task, it.others.map(({ noun, name }) => `${capital(noun)} ${name}`).join(", ")) : h("span.text.wide.cause", it.reason)),
-    Result: (it) => [badge(...RESULTS[it.result]), it.task && it.reason && h("small.note.whole", it.reason), ...(hasChanges && it.changes ? it.changes.map((text) => h("small.note.whole.mono", text)) : [])],
+    Result: (it) => [...taskResult({ ...it, status: it.status ?? it.result, reason: it.task && it.reason }), ...(hasChanges && it.changes ? it.changes.map((text) => h("small.note.whole.mono", text)) : [])],
     ...(hasObjects && { Object: (it) => objectOf(page, it) }),
     Who: author,
     When: (it) => h("time", moment(it.time)),
@@ -63,7 +63,7 @@ export const activity = {
   views: (page) => ({ main: { ...query(page), search: (page.params.search ?? "").slice(0, 200) } }),
 
   render: (page, { main }) => [
-    heading("Activity", { detail: page.account.is_admin ? "Who did what, and which tasks failed." : "What you did, who did what to your objects, and which tasks failed." }),
+    heading("Activity", { detail: page.account.is_admin ? "Who did what, and how it ended." : "What you did, who did what to your objects, and how it ended." }),
     listing(page, main, {
       search: searchBox(page, "Full name of a user or object"),
       nothing: empty("activity", "Nothing has happened yet", h("p", link("vms/new", "Create a VM"), ", and it appears here.")),

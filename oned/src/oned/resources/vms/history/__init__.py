@@ -3,7 +3,7 @@
 A *history record* covers one stay of a VM on a host. Begin with ``transitions``.
 
 transitions  opens history records, and writes the log, warnings and ERROR
-events       the start and end of operations in the log
+events       the start and end of operations in the log; ``lines`` reads them
 ledger       the accounting row of each history record
 notices      temporary messages in ERROR
 """

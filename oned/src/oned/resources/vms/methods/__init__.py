@@ -4,7 +4,7 @@ Each module's ``register`` declares its API methods with their handlers. Begin w
 
 actions       create and change a VM, with ``one.vm.action``
 views         read VMs, with ``display``, ``search`` and ``progress``
-outcomes      tells what became of a call
+outcomes      tells what became of a call, which ``endings`` finds in the log
 *_methods     VM groups, migrations, NICs, scheduled actions and security groups
 idle_updates  warns of an update that has no effect
 due_actions   runs the scheduled actions that are due, as their users
