@@ -73,7 +73,7 @@ def submit(draft: Draft, vm: Vm, state: State, *, cause: str) -> None:
     """
     with demand.recounted(draft, vm, check=vm.lifecycle_state is State.INIT):
         vm.state, vm.lcm_state = state.value
-    stage = Stage.QUEUED if state in (State.PENDING, State.CLONING) else Stage.DONE
+    stage = {State.HOLD: Stage.DONE, State.CLONING_FAILURE: Stage.FAILED}.get(state, Stage.QUEUED)
     event = Event(0, CREATION, stage).requested_by(draft.call)
     transitions.log(draft, vm, "I", f"{cause}; new state is {state.name}", event)
 

@@ -21,7 +21,7 @@ FIREWALL = "firewall"
 """The kind of event for a change of security groups. Only its start is logged."""
 
 CREATION = "create"
-"""The kind of event for a new VM, which is either queued or, if it is on hold, done."""
+"""The kind of event for a new VM: it is queued, done if on hold, or failed if an image has."""
 
 SCHEDULE = "schedule"
 """The kind of event for a refused scheduled action, whose ID takes the place of an operation's."""
@@ -67,4 +67,4 @@ class Event(NamedTuple):
 
 
 UNQUEUED = Event(0, "queue", Stage.DONE)
-"""The VM no longer waits for the scheduler. With the stage FAILED, its images were not copied."""
+"""The VM no longer waits for the scheduler."""

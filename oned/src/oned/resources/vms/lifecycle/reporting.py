@@ -78,5 +78,4 @@ def note_displaced(run: Run, former: dict[int, str], *, was_queued: bool) -> Non
             run.events.append(Event(operation, former[operation], Stage.SUPERSEDED))
     # A network's update marks the VM for rescheduling again, after the transition.
     if was_queued and not is_queued(run) and not (run.open and run.open.kind == "network-update"):
-        has_failed = run.state is State.CLONING_FAILURE
-        run.events.append(UNQUEUED._replace(stage=Stage.FAILED) if has_failed else UNQUEUED)
+        run.events.append(UNQUEUED)

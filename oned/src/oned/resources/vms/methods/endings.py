@@ -16,7 +16,7 @@ from oned.model.calls.draft import Draft
 from oned.model.vm_states import State
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.history import lines
-from oned.resources.vms.history.events import BACKUP, FIREWALL, UNQUEUED, Event, Stage
+from oned.resources.vms.history.events import BACKUP, CREATION, FIREWALL, UNQUEUED, Event, Stage
 from oned.resources.vms.history.lines import Line
 from oned.resources.vms.lifecycle import Role, Run, reporting, store
 from oned.resources.vms.lifecycle.run import RETIRE
@@ -122,13 +122,12 @@ class _Search:
 
     def _of_placement(self) -> Ending:
         """Return the ending of the wait for the scheduler, or of the operation that ends it."""
-        errors = []
         for line in self._later:
-            if line.is_error and not line.events:
-                errors = [line]
-            if UNQUEUED._replace(stage=Stage.FAILED) in line.events:
-                cause = errors[0].message if errors else "One of its images could not be copied"
-                return Ending("failed", cause, line, tuple(error.number for error in errors))
+            stages = [event.stage for event in line.events if event.kind == CREATION]
+            if Stage.FAILED in stages:
+                return Ending("failed", "One of its images could not be copied", line)
+            if Stage.DONE in stages:
+                return Ending("done", line=line)
             if UNQUEUED not in line.events:
                 continue
             for event in line.events:
