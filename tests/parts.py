@@ -142,6 +142,7 @@ SYSTEM = (
             "tests/oned/cli/test_onedb_command.py",
             *_files("tests/oned/console", "open_forms logins vm_tasks sign_on refused_sign_ons"),
             "tests/oned/console/test_guest_profiles.py",
+            "tests/oned/console/test_task_ends.py",
             "tests/oned/console/test_results.py",
             *_files("tests/oned/controller", "host_probe many_hosts"),
             *_files("tests/oned/federation", "faults shared_marketplaces recovery rejoining"),

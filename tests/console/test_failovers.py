@@ -85,7 +85,7 @@ def test_an_action_of_a_leader_that_loses_its_quorum_is_carried_out_once(demo, v
     admin.confirm("Reboot")
     admin.sees("The answer was lost", "dialog")
     demo.send(SIGCONT, *followers)
-    admin.sees("Accepted", "#notices")
+    admin.sees("Done", "#notices")
     assert demo.call("vm.log", vm).count("reboot by") == 1
 
 

@@ -55,7 +55,7 @@ def test_an_owner_finds_out_who_stopped_a_vm_and_why_a_task_failed(demo, visit):
     follow(maria, "Activity")
     rows = maria.page.locator("[data-key=activity] tbody tr")
     expect(rows.filter(has_text="Power off")).to_contain_text("oneadmin")
-    expect(rows.filter(has_text="Failed")).to_contain_text("while the state is “Powered off”")
+    expect(rows.filter(has_text="Refused")).to_contain_text("while the state is “Powered off”")
     maria.inspect("vm-activity")
     assert words.of_page(maria.page) == []
     maria.answer("Up to", str(date.today() - timedelta(days=2)))  # noqa: DTZ011

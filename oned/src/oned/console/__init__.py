@@ -19,6 +19,7 @@ in the login cookie, and a *viewer* is a logged-in user's access to the API.
 - ``capacity`` adds up storage, and ``audience`` finds who may use an object.
 - ``names`` looks up names of objects, ``tasks`` labels calls, and ``messages`` rewords stored
   errors.
+- ``task_states`` tells whether the work of a call still runs, or how it ended.
 - ``forms`` declares the forms; ``submits`` previews them, and submits each exactly once.
 - ``actions`` and ``outcomes`` serve pages of release 0.3 that stay open during an upgrade.
 - ``vm_keys`` describes the SSH keys of a VM or template.

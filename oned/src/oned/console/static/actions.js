@@ -16,10 +16,11 @@ export function notice(tone, title, ...lines) {
     );
   };
   show(tone, title, ...lines);
-  if (tone === "good") document.querySelector("#notices .good[data-passing]")?.remove(); // A pile would hide the page.
-  element.toggleAttribute("data-passing", tone === "good");
+  const isPassing = tone === "good" || tone === "plain";
+  if (isPassing) document.querySelector("#notices [data-passing]")?.remove(); // A pile would hide the page.
+  element.toggleAttribute("data-passing", isPassing);
   document.getElementById("notices").append(element);
-  if (tone === "good") setTimeout(() => element.remove(), NOTICE_MS);
+  if (isPassing) setTimeout(() => element.remove(), NOTICE_MS);
   return { show, isShown: () => element.isConnected, remove: () => element.remove() };
 }
 

@@ -38,6 +38,8 @@ class Live {
   /** Called when any of these has changed. */
   changed = () => {};
   #wanted = new Map();
+  #views = {};
+  #kept = {};
   #serial = 0;
   #socket = null;
   #deadline = 0;
@@ -61,9 +63,16 @@ class Live {
   /** Whether heartbeats arrive, and have not stopped since this value of Date.now(). */
   isOpenSince = (time) => this.state === "open" && this.#openedAt <= time;
 
-  /** Follow the account and these views, and no others. A changed query keeps its old answer until the new one. */
+  /** Follow these views on every page, in place of those that were kept before. No page waits for them. */
+  keep(views) {
+    this.#kept = views;
+    this.want(this.#views);
+  }
+
+  /** Follow the account, the kept views and these, and no others. A changed query keeps its old answer until the new one. */
   want(views) {
-    const queries = { account: { view: "account" }, ...views };
+    const queries = { account: { view: "account" }, ...views, ...this.#kept };
+    this.#views = views;
     const before = this.#wanted;
     const entry = (name, text) =>
       before.get(name)?.text === text ? before.get(name) : { text, key: `${name} ${++this.#serial}` };
@@ -74,7 +83,7 @@ class Live {
   }
 
   /** Whether a view that is followed has no answer yet. */
-  isWaiting = () => [...this.#wanted].some(([name, { key }]) => this.answers[name]?.key !== key);
+  isWaiting = () => [...this.#wanted].some(([name, { key }]) => !this.#kept[name] && this.answers[name]?.key !== key);
 
   /** Start over, after logging in or out. */
   reset(state) {

@@ -7,6 +7,7 @@ import { h, patch } from "./dom.js";
 import { MB, bytes, count } from "./format.js";
 import { CHECKING, SLOW_MS, isUnreachable, requestPreview, withWaitingDialog } from "./previews.js";
 import { drawResults } from "./results.js";
+import { taskNotice } from "./tasks.js";
 import { meter } from "./widgets.js";
 
 const TYPING_MS = 250;
@@ -37,7 +38,7 @@ export async function describe(target, isWanted = () => true) {
 }
 
 /**
- * Carry out a form, also across a failover. Resolves to { ok, id, notes } or { error, field, is_unknown }.
+ * Carry out a form, also across a failover. Resolves to { ok, id, notes, key, level } or { error, field, is_unknown }.
  * `waiting(text)` is told why it takes longer.
  */
 export async function submit(target, waiting = () => {}) {
@@ -48,7 +49,7 @@ export async function submit(target, waiting = () => {}) {
     const elapsed = Date.now() - started;
     const attempt = !mayBeDone ? "first" : elapsed < RESEND_MS ? "repeat" : "inquiry";
     const answer = await request("POST", "submit", { ...filled(target), key, level, attempt }, target.answerMs ?? ANSWER_MS);
-    if (answer.ok && !answer.error) return answer;
+    if (answer.ok && !answer.error) return { ...answer, key, level };
     const canRetry = answer.can_retry || isUnreachable(answer);
     if (!canRetry) return { ...answer, ok: false, is_unknown: answer.is_unknown || (mayBeDone && !answer.ok) };
     mayBeDone ||= answer.is_unknown || answer.status === 0;
@@ -67,7 +68,7 @@ async function run(title, target, { waiting, isShown } = {}) {
     waiting?.(text);
   });
   pending?.remove();
-  if (answer.ok) notice(answer.notes.length ? "warn" : "good", title, "Accepted.", ...answer.notes);
+  if (answer.ok) (target.announce ?? taskNotice)(title, answer);
   else if (!isShown?.()) notice("bad", title, answer.is_unknown && "The outcome is unknown.", answer.error);
   return answer;
 }
@@ -264,7 +265,8 @@ const opening = new Set();
 
 /**
  * Show a form in a dialog; one with nothing to ask or to tell is carried out at once. The target is
- * { form, id, item, values, answerMs }. Resolves to the answer, or to null if the dialog is closed first.
+ * { form, id, item, values, answerMs, announce }, where `announce` replaces the notice of the task.
+ * Resolves to the answer, or to null if the dialog is closed first.
  */
 export async function openForm(target, { subject, done, prepare } = {}) {
   const key = JSON.stringify(target);

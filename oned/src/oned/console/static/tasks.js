@@ -65,7 +65,8 @@ let isRestored = false;
 
 /** Subscribe to the tasks of all followed submits, or unsubscribe if there are none. */
 function subscribe() {
-  batch ||= setTimeout(() => {
+  if (batch) return;
+  batch = setTimeout(() => {
     batch = 0;
     const [oldest] = [...followed.keys()].sort();
     live.keep(oldest ? { submitted: { view: "submitted", search: oldest, offset: lastSerial } } : {});
@@ -119,7 +120,7 @@ export function taskNotice(title, { key, level, notes }) {
     // Screen readers announce the end, but not each second before it.
     if (isUnfinished(task)) return pending.show(tone, title, h("span", { "aria-live": "off" }, summary, " ", task.reason, progressBar(task)), ...notes);
     const hasFailed = task.status === "failed";
-    if (hasFailed || pending.isShown()) notice(hasFailed ? "bad" : notes.length || task.status === "partial" ? "warn" : "good", title, summary, task.reason, ...notes);
+    if (hasFailed || pending.isShown()) notice(notes.length && !hasFailed ? "warn" : toneAndWord(task)[0], title, summary, task.reason, ...notes);
     pending.remove();
   });
 }

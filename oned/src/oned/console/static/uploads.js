@@ -6,6 +6,7 @@ import { h, patch } from "./dom.js";
 import { KB, MB, bytes } from "./format.js";
 import { openForm, submit } from "./forms.js";
 import { sha256 } from "./sha256.js";
+import { taskSummary } from "./tasks.js";
 import { link, meter } from "./widgets.js";
 
 /** Each failure halves the parts, since a proxy may limit the size of requests. */
@@ -42,7 +43,7 @@ export const uploadImage = (ready) => chooseFile((file) => {
     send(id, file, ready);
     if (!ready) location.hash = `#/images/${id}`;
   };
-  openForm({ form: "image-upload", values }, { subject: `${file.name}, ${bytes(file.size)}`, prepare, done });
+  openForm({ form: "image-upload", announce: () => {}, values }, { subject: `${file.name}, ${bytes(file.size)}`, prepare, done });
 });
 
 export const continueUpload = ({ id }) => chooseFile((file) => send(id, file));
@@ -142,6 +143,7 @@ async function send(id, file, ready) {
   show(0);
   document.getElementById("notices").append(tray);
   running.add(id);
+  const began = Date.now();
   const problem = await transfer(id, file, cancelling.signal, show);
   running.delete(id);
   if (!problem) show(file.size, "The datastore checks the file…");
@@ -157,7 +159,7 @@ async function send(id, file, ready) {
   else if (image.error) notice("bad", title, "The image is deleted, or no longer yours.");
   else if (image.data.group === "error") notice("bad", title, image.data.error, [page, " lets you delete the image."]);
   else {
-    notice("good", title, "The image is ready.");
+    notice("good", title, `${taskSummary({ status: "done", seconds: Math.round((Date.now() - began) / 1000) })}.`, "The image is ready.");
     ready?.(id);
   }
 }
