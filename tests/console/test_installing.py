@@ -54,7 +54,7 @@ def test_from_an_uploaded_iso_to_a_clone(cloud, zone, visit, tmp_path):
         settle(lambda: not page.locator("canvas").evaluate(_IS_BLUE) and "the screen is not blue")
 
     def restart():
-        page.get_by_text("More", exact=True).click()
+        page.get_by_text("Power", exact=True).click()
         tenant.fill_in("Force off")
         tenant.has_state("Powered off")
         tenant.button("Start").click()

@@ -89,7 +89,7 @@ def test_a_vm_is_operated_and_its_host_is_flushed(demo, visit):
     admin.has_state("Powered off")
     admin.button("Start").click()
     admin.has_state("Running")
-    admin.page.get_by_text("More").click()
+    admin.page.get_by_text("Power", exact=True).click()
     admin.confirm("Terminate")
     admin.has_state("Terminated")
 

@@ -98,5 +98,5 @@ def test_a_check_shows_a_finding_until_it_is_fixed(zone, lab, visit):  # noqa: F
     for mtu, count in (("1400", 1), ("1500", 0)):
         host.run("sudo", "ip", "link", "set", "dev", "eth1", "mtu", mtu)
         admin.button("Check").click()
-        expect(admin.page.locator("#notices")).to_contain_text("Done", timeout=25_000)
+        expect(admin.page.locator("main")).to_contain_text("Checked on", timeout=25_000)
         expect(admin.page.get_by_text(fix, exact=True)).to_have_count(count, timeout=25_000)

@@ -24,6 +24,7 @@ from oned.console.viewer import LoggedOut, Viewer
 from oned.console.views import (
     account,
     activity,
+    availability,
     cost,
     graphs,
     infrastructure,
@@ -61,6 +62,9 @@ VIEWS: dict[str, type[View]] = {
     "activity": activity.ActivityView,
     "submitted": task_progress.SubmittedView,
     "recent-activity": activity.RecentActivityView,
+    "availability": availability.AvailabilityView,
+    "availability-counts": availability.AvailabilityCountsView,
+    "vm-availability": availability.VmAvailabilityView,
     "host": infrastructure.HostView,
     "network": infrastructure.NetworkView,
     "operations": operations.OperationsView,

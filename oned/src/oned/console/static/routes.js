@@ -2,6 +2,7 @@
 
 import { activity, vmActivity } from "./pages/activity.js";
 import { app, apps } from "./pages/apps.js";
+import { availability } from "./pages/availability.js";
 import { cost } from "./pages/cost.js";
 import { create } from "./pages/create.js";
 import { datastore, datastores } from "./pages/datastores.js";
@@ -40,7 +41,7 @@ export const PAGES = {
   secgroups, "secgroups/:": secgroup,
   quotas, cost, account,
   zone, runbook,
-  hosts, "hosts/:": host,
+  hosts, "hosts/:": host, availability,
   users, "users/:": user,
   groups, "groups/:": group,
 };
@@ -52,5 +53,5 @@ export const SECTIONS = {
   Storage: { images: ["Images"], backups: ["Backups"], apps: ["Marketplace"], datastores: ["Datastores"] },
   Networking: { networks: ["Networks"], secgroups: ["Security groups"] },
   Usage: { quotas: ["Quotas"], cost: ["Cost"] },
-  Administration: { zone: ["Zone", "sees_zone"], hosts: ["Hosts", "sees_hosts"], users: ["Users", "sees_users"], groups: ["Groups", "sees_users"] },
+  Administration: { zone: ["Zone", "sees_zone"], hosts: ["Hosts", "sees_hosts"], availability: ["High availability", "is_admin"], users: ["Users", "sees_users"], groups: ["Groups", "sees_users"] },
 };

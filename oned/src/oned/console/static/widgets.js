@@ -12,6 +12,7 @@ const ICONS = {
   vms: "M3 5h18v11H3zm6 15h6m-3-4v4",
   operations: "M3 12h4l3-7 4 14 3-7h4",
   hosts: "M4 4h16v7H4zm0 9h16v7H4zm4-5.5h.5m-.5 9h.5",
+  availability: "M12 20 4.5 12.5A4.8 4.8 0 0 1 12 6.5a4.8 4.8 0 0 1 7.5 6z",
   datastores: "M5 6c0-4 14-4 14 0S5 10 5 6v12c0 4 14 4 14 0V6M5 12c0 4 14 4 14 0",
   images: "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18m0 7a2 2 0 1 0 0 4 2 2 0 0 0 0-4",
   networks: "M9 3h6v5H9zM3 16h6v5H3zm12 0h6v5h-6zM12 8v4m-6 4v-4h12v4",

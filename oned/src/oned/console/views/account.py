@@ -19,6 +19,7 @@ from oned.console.views import summaries
 from oned.console.views.base import Json, View, number
 from oned.console.views.objects import ObjectView
 from oned.console.views.pools import POOLS, QUOTA_TABLES
+from oned.model import power_actions
 from oned.model.access.permissions import Right
 from oned.model.accounts import denials, quotas, second_factors, services
 from oned.model.accounts.denials import LOGIN_TABLES
@@ -89,6 +90,7 @@ class AccountView(View):
             "sees_users": self._sees("users", 2) or call.may(access.create(User.KIND)),
             "has_other_groups": len(caller.groups) > 1,
             "is_admin": caller.is_admin,
+            "power_actions": power_actions.describe_all(call.config.shutdown_timeout_seconds),
             "may_create": [
                 name for name, pool in POOLS.items() if call.may(access.create(pool.kind))
             ],

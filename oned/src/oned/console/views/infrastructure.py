@@ -24,10 +24,12 @@ class HostView(ObjectView):
     RIGHT = Right.ADMIN
 
     async def details(self) -> Json:
-        """Return the host's summary, with its warnings, zombie and orphan VMs, and hardware."""
+        """Return the host's summary, warnings, zombie and orphan VMs, hardware and fence agent."""
         host = self.viewer.document("one.host.info", self.query.id)
         reported = {name.lower(): f"TEMPLATE/{name}" for name in _REPORTED}
-        return summaries.host_row(host) | texts(host, **reported)
+        return summaries.host_row(host) | texts(
+            host, fence_agent="TEMPLATE/FENCE_AGENT", **reported
+        )
 
 
 class NetworkView(ObjectView):

@@ -4,11 +4,10 @@ import { h } from "../dom.js";
 import { KB, MB, bytes, count, words } from "../format.js";
 import { graphs, period } from "../graphs.js";
 import { badge, by, callout, command, facts, heading, inline, link, listCard, meter, named, paging, state } from "../widgets.js";
+import { hostAvailability, totalsQuery } from "./availability.js";
 import { addButton, buttonFor, deleteButton, listPage } from "./common.js";
+import { checkButton, checkResult } from "./host_check.js";
 import { vmColumns } from "./vms.js";
-
-/** Longer than the server's own limit for a check. */
-const CHECK_MS = 100000;
 
 const cpu = (it) => it.cpu > 0 && meter(it.cpu_booked, it.cpu, `${count(it.cpu_booked / 100)} of ${count(it.cpu / 100)} cores`);
 const memory = (it) => it.memory_kb > 0 && meter(it.memory_booked_kb, it.memory_kb, `${bytes(it.memory_booked_kb * KB)} of ${bytes(it.memory_kb * KB)}`);
@@ -34,19 +33,22 @@ export const host = {
   views: (page) => ({
     main: { view: "host", id: page.id },
     load: { view: "host-graphs", id: page.id, seconds: period(page) },
+    ...totalsQuery(page, page.id),
     vms: { view: "vms", host: page.id, ...paging(page) },
   }),
 
-  render(page, { main, load, vms }) {
+  render(page, { main, availability, load, vms }) {
     if (!main) return null;
     const { Host, ...columns } = vmColumns(page);
     return [
-      heading(main.name, { parent: ["hosts", "Hosts"], beside: states(main) }, main.may_manage && buttons(main)),
+      heading(main.name, { parent: ["hosts", "Hosts"], beside: states(main) }, main.may_manage && buttons(page, main)),
+      checkResult(page, main),
       troubles(main),
       h("div.card", { "data-key": "facts" }, facts({
         ID: main.id, Cluster: main.cluster, Hypervisor: [main.hypervisor, main.arch].filter(Boolean).join(" · "), Processor: main.modelname,
         "CPU booked": cpu(main), "Memory booked": memory(main), Disk: space(main.disk_free_mb, main.disk_mb),
       })),
+      hostAvailability(main, availability),
       graphs(page, load),
       listCard(page, "Virtual machines", vms, columns, main.vms ? "None that you may see." : "No VMs are on this host."),
       vms?.total > 0 && !page.account.is_admin && main.vms > vms.total && h("p.muted", `It has ${count(main.vms - vms.total)} more that you may not see.`),
@@ -54,11 +56,11 @@ export const host = {
   },
 };
 
-function buttons(it) {
+function buttons(page, it) {
   const button = buttonFor(it);
   const isOff = ["disabled", "offline"].includes(it.group);
   return [
-    it.group !== "offline" && button("Check", "host-check", { answerMs: CHECK_MS }),
+    it.group !== "offline" && checkButton(page),
     isOff ? button("Enable", "host-enable") : button("Disable", "host-disable"),
     it.vms > 0 && it.group !== "offline" && button("Flush", "host-flush"),
     (it.error || it.group === "offline") && it.fence !== "FENCED" && button("Confirm fencing", "host-fenced", { style: "risky" }),

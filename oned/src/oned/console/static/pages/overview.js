@@ -4,6 +4,7 @@ import { h } from "../dom.js";
 import { KB, MB, bytes, count, duration, plural } from "../format.js";
 import { badge, card, heading, inline, link, meter, muted, toneOf } from "../widgets.js";
 import { events } from "./activity.js";
+import { availabilityTile, totalsQuery } from "./availability.js";
 import { quotaTiles } from "./quotas.js";
 import { healthOf, notice, problem } from "./zone.js";
 
@@ -17,14 +18,15 @@ const STEPS = {
 };
 
 export const overview = {
-  views: ({ account }) => ({
+  views: ({ account, live }) => ({
+    ...totalsQuery({ account, live }),
     main: { view: "overview" },
     recent: { view: "recent-activity", group: "changes", limit: RECENT_ROWS },
     ...(account?.sees_zone && { zone: { view: "health" } }),
     ...(account && !account.sees_hosts && { limits: { view: "quotas" } }),
   }),
 
-  render(page, { main, recent, zone, limits }) {
+  render(page, { main, availability, recent, zone, limits }) {
     if (!main) return heading("Overview");
     const { sees_hosts, sees_zone } = page.account;
     const items = [...main.attention, ...failures(page, recent, main.attention)].toSorted((a, b) => (b.tone === "bad") - (a.tone === "bad"));
@@ -38,7 +40,7 @@ export const overview = {
       items.length + problems.length + notices.length > 0 && h("ul.problems", { "aria-label": "What needs attention" }, problems.map(problem), items.map(item), notices.map(notice)),
       main.has && firstSteps(page, main.has),
       h("div.tiles", { "data-key": "counts" },
-        countTile("Virtual machines", "vms", main.vms), sees_hosts && countTile("Hosts", "hosts", main.hosts), zone && servers(zone)),
+        countTile("Virtual machines", "vms", main.vms), sees_hosts && countTile("Hosts", "hosts", main.hosts), zone && servers(zone), availability && availabilityTile(availability)),
       sees_hosts && card("Capacity", h("div.tiles.capacity",
         booked("CPU", main.cpu, (number) => plural(number / 100, "core")),
         booked("Memory", main.memory_kb, (number) => bytes(number * KB)),

@@ -7,18 +7,19 @@ import { graphs, period } from "../graphs.js";
 import { menu } from "../menu.js";
 import { drawKeys } from "../results.js";
 import { badge, callout, facts, heading, link, mono, muted, state } from "../widgets.js";
+import { outlookQuery, vmAvailability } from "./availability.js";
 import { changeOwnerButton, go } from "./common.js";
 import { progress } from "./operations.js";
+import { POWER_LABELS, powerMenu } from "./power.js";
 import { hostOf } from "./vms.js";
 
 const MAIN_ACTIONS = { release: "Release", resume: "Start", retry: "Retry", poweroff: "Power off", reboot: "Reboot", migrate: "Migrate" };
-const MORE_ACTIONS = { hold: "Hold", suspend: "Suspend", stop: "Stop", undeploy: "Undeploy" };
-const RISKY_ACTIONS = { "reboot-hard": "Reset", "poweroff-hard": "Force off", "undeploy-hard": "Force undeploy", terminate: "Terminate", "terminate-hard": "Force terminate" };
+const MORE_ACTIONS = { hold: "Hold" };
 const LOCKS = { 1: "Nobody can change or use it", 2: "Nobody can change it", 3: "Administrators cannot migrate or recover it" };
 const OTHER_LABELS = { backup: "Back up", "snapshot-create": "Take system snapshot", "disk-snapshot-create": "Take disk snapshot" };
 
 /** An action as its button names it. */
-export const actionLabel = (action) => ({ ...MAIN_ACTIONS, ...RISKY_ACTIONS, ...OTHER_LABELS })[action] ?? words(action);
+export const actionLabel = (action) => ({ ...MAIN_ACTIONS, ...POWER_LABELS, ...OTHER_LABELS })[action] ?? words(action);
 
 /** A button for one of the forms of a VM, or of its `item`. The form says why it cannot work, if so. */
 export const vmButton = (vm, label, form, { item, values, subject = vm.name, ...options } = {}) =>
@@ -38,11 +39,10 @@ export const vmViews = ({ id }) => ({ main: { view: "vm", id }, open: { view: "o
 
 /** The heading and tabs that a VM's pages share, and what is going on with it. */
 export function vmHeading(page, vm, open) {
-  const buttons = (actions, style) =>
+  const buttons = (actions) =>
     Object.entries(actions)
       .filter(([action]) => vm.actions.includes(action) && !(action === "resume" && vm.state === "RUNNING"))
-      .filter(([action]) => !(action === "undeploy-hard" && vm.actions.includes("undeploy")))
-      .map(([action, label]) => vmButton(vm, label, action, { style }));
+      .map(([action, label]) => vmButton(vm, label, action));
   const tab = (name, label, number) => {
     const path = `vms/${vm.id}${name}`;
     return h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label, number > 0 && [" ", h("span.count", count(number))]);
@@ -51,7 +51,7 @@ export function vmHeading(page, vm, open) {
   const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description", "describe"), vm.state !== "DONE" && changeOwnerButton("vm", vm), !vm.lock && vmButton(vm, "Lock", "lock")];
   return [
     heading(vm.name, { parent: ["vms", "Virtual machines"], beside: state(vm) },
-      buttons(MAIN_ACTIONS), menu("More", copies, edits, buttons(MORE_ACTIONS), buttons(RISKY_ACTIONS, "risky"))),
+      buttons(MAIN_ACTIONS), powerMenu(vm, page.account.power_actions), menu("More", copies, edits, buttons(MORE_ACTIONS))),
     h("nav.tabs", { "aria-label": "This VM" },
       tab("", "Overview"), tab("/hardware", "Hardware"), tab("/snapshots", "Snapshots", vm.snapshots.length), tab("/backups", "Backups", vm.backups),
       tab("/schedule", "Schedule", vm.schedule.filter((it) => it.is_pending).length), tab("/activity", "Activity"), tab("/screen", "Screen")),
@@ -64,11 +64,12 @@ export function vmHeading(page, vm, open) {
 export const vm = {
   views: (page) => ({
     ...vmViews(page),
+    ...outlookQuery(page),
     load: { view: "vm-graphs", id: page.id, seconds: period(page) },
     ...(page.live.answers.main?.data?.state === "PENDING" && { placement: { view: "placement", id: page.id } }),
   }),
 
-  render(page, { main, load, open, placement }) {
+  render(page, { main, availability, load, open, placement }) {
     if (!main) return null;
     return [
       vmHeading(page, main, open),
@@ -79,6 +80,7 @@ export const vm = {
       nextAction(main),
       summary(page, main),
       main.keys && panel("SSH keys", main.context && vmButton(main, "Set SSH keys", "keys", { style: "small" }), drawKeys(main.keys)),
+      availability && vmAvailability(main, availability),
       (main.host || load?.cpu.length > 0) && graphs(page, load),
     ];
   },

@@ -1,0 +1,126 @@
+"""Fencing and restart policies are set in forms, and views say which VMs would restart."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from oned.console import forecasts
+from oned.resources.hosts.model import MONITORED, Host
+from tests.oned.console.browser import describe, submit
+
+PASSWORD = 'a "b" $c'
+DEVICE = {"FENCE_IP": "192.0.2.7", "FENCE_USERNAME": "root", "FENCE_PASSWORD": PASSWORD}
+SHARED = 100
+
+
+@pytest.fixture(autouse=True)
+async def hosts(one, database):
+    """Two hosts with two cores each, and a shared system datastore."""
+    for name in ("first", "second"):
+        host = Host.load(database, await one("host.allocate", name, "dummy", "dummy", -1))
+        host.state = MONITORED
+        host.share.update(TOTAL_CPU=200, MAX_CPU=200, TOTAL_MEM=2**30, MAX_MEM=2**30)
+        sql = "UPDATE host_pool SET body = ? WHERE oid = ?"
+        database.connection.execute(sql, (host.body(), host.oid))
+    await one("datastore.allocate", "NAME=nfs TYPE=SYSTEM_DS TM_MAD=shared", -1)
+
+
+async def deploy(one, name, datastore=SHARED, host=0):
+    vm = await one("vm.allocate", f"NAME={name} CPU=1 MEMORY=64", True)
+    await one("vm.deploy", vm, host, False, datastore)
+    return vm
+
+
+async def accepted(*arguments, **values):
+    assert "error" not in (answer := await submit(*arguments, **values)), answer
+
+
+async def device(one):
+    template = (await one("host.info", 0, True)).TEMPLATE
+    return {name: value for name, value in template.items() if "FENCE" in name and value}
+
+
+async def causes(admin, **query):
+    rows = (await admin.view(view="availability", **query))["data"]["rows"]
+    return {row["name"]: " ".join(reason["cause"] for reason in row["reasons"]) for row in rows}
+
+
+async def test_a_fence_device_is_set_edited_and_removed(admin, one):
+    assert (await submit(admin, "host-fencing", 0))["field"] == "FENCE_IP"
+    await accepted(admin, "host-fencing", 0, **DEVICE, FENCE_OPTIONS="lanplus=1\n\nssl-secure = 0")
+    stored = DEVICE | {"FENCE_AGENT": "fence_ipmilan"}
+    assert await device(one) == stored | {"FENCE_OPTIONS": {"LANPLUS": "1", "SSL_SECURE": "0"}}
+
+    sent = json.dumps(
+        [await describe(admin, "host-fencing", 0), await admin.view(view="host", id=0)]
+    )
+    assert "$c" not in sent
+    assert (await one("host.info", 0)).TEMPLATE["FENCE_PASSWORD"] not in sent
+
+    emptied = dict.fromkeys(("FENCE_IP", "FENCE_PASSWORD", "FENCE_OPTIONS"), "")
+    await accepted(admin, "host-fencing", 0, **emptied, FENCE_USERNAME="other")
+    assert await device(one) == stored | {"FENCE_USERNAME": "other"}
+    for options in ("lanplus", "a=1\na=2", "action=on"):
+        answer = await submit(admin, "host-fencing", 0, FENCE_OPTIONS=options)
+        assert answer["field"] == "FENCE_OPTIONS"
+
+    await accepted(admin, "host-fencing-remove", 0)
+    assert await device(one) == {}
+    assert (await submit(admin, "host-fencing", 0))["field"] == "FENCE_IP"
+
+
+async def test_a_check_says_what_it_skipped(admin):
+    assert (await submit(admin, "host-check", 0))["notes"] == [
+        "No problems found.",
+        "Not checked: anything, because its hypervisor is dummy.",
+    ]
+
+
+async def test_the_outlooks_follow_each_step(admin, one):
+    web, local = await deploy(one, "web"), await deploy(one, "local", datastore=0)
+    assert await causes(admin) == {"web": "policy fencing", "local": "policy fencing storage"}
+    await accepted(admin, "host-fencing", 0, **DEVICE)
+    await accepted(admin, "cluster-ha-policy", 0, HA_POLICY="RESTART")
+    assert await causes(admin) == {"web": "", "local": "storage"}
+    form = await describe(admin, "vm-ha-policy", local, HA_POLICY="RESTART")
+    assert form["notes"] == ["Its disks are on host first, so it would still wait for that host."]
+    for policy, expected in (("NONE", "policy"), ("", "")):
+        await accepted(admin, "vm-ha-policy", web, HA_POLICY=policy)
+        assert await causes(admin, search=f"#{web}") == {"web": expected}
+
+    await deploy(one, "neighbour", host=1)
+    last = await deploy(one, "last")
+    assert await causes(admin, host=0, group="blocked") == {"local": "storage", "last": "placement"}
+    (reason,) = (await admin.view(view="vm-availability", id=last))["data"]["reasons"]
+    assert reason["text"] == "No other host can take it. Not enough CPU."
+    counts = (await admin.view(view="availability-counts"))["data"]["counts"]
+    assert counts == {"protected": 1, "blocked": 3, "unprotected": 0}
+
+
+async def test_a_tenant_learns_only_what_follows_from_their_own_vm(alice, one):
+    own, foreign = await deploy(one, "own", datastore=0), await deploy(one, "foreign")
+    await one("vm.chown", own, 2, 1)
+    await one("cluster.update", 0, "HA_POLICY=RECREATE", 1)
+    assert (await alice.view(view="vm-availability", id=own))["data"] == {
+        "policy": "The cluster's default",
+        "reasons": [{"cause": "storage", "text": "Its disks are on host first."}],
+    }
+    await accepted(alice, "vm-ha-policy", own, HA_POLICY="RESTART")
+    for view in ("vm-availability", "availability", "availability-counts"):
+        assert "error" in await alice.view(view=view, id=foreign)
+    for form in ("host-fencing", "cluster-ha-policy"):
+        assert not (await describe(alice, form, 0))["fields"]
+
+
+async def test_without_tokens_only_changed_settings_renew_a_forecast(admin, one, monkeypatch):
+    monkeypatch.setattr(forecasts, "_BURST", 0)
+    await one("host.update", 0, "FENCE_AGENT=fence_ipmilan", 1)
+    vm = await deploy(one, "web")
+    assert await causes(admin) == {"web": "policy"}
+    await one("vm.update", vm, "HA_POLICY=RESTART", 1)
+    assert (await admin.view(view="availability"))["data"]["is_outdated"]
+    assert (await admin.view(view="vm-availability", id=vm))["data"]["group"] == "protected"
+    await accepted(admin, "host-fencing-remove", 0)
+    assert await causes(admin) == {"web": "fencing"}
