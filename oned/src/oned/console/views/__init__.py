@@ -10,5 +10,6 @@ in a list, and a list's *groups* are the states or types by which it can be filt
 - ``vms``, ``vm_parts``, ``infrastructure``, ``objects`` and ``account`` show single objects.
 - ``overview`` is the start page, and ``zone`` shows the servers.
 - ``activity`` shows past events, and ``operations`` the work in progress.
+- ``availability`` shows which VMs would survive their host.
 - ``graphs`` shows monitoring data, and ``cost`` the monthly bills.
 """
