@@ -7,12 +7,14 @@ import socket
 import struct
 import xmlrpc.client
 from contextlib import asynccontextmanager, suppress
+from itertools import product
 from types import SimpleNamespace
 
 import pytest
+from lxml import etree
 
 from oned.api.server import ApiServer
-from oned.model.calls.registry import Registry, Where
+from oned.model.calls.registry import MULTICALL, Registry, Where
 from oned.model.common.lists import Stream
 from oned.net import disconnects, event_loop
 from oned.raft.types import Configuration, Role, ServerId
@@ -20,7 +22,7 @@ from tests.oned.api.conftest import ONEADMIN, make_database, member
 
 BOTH_PARSERS = pytest.mark.parametrize("header", ["", "X-Other: 1\r\n"], ids=["simple", "aiohttp"])
 READS = pytest.mark.parametrize(
-    ("method", "server"), [("sliced", 0), ("streamed", 0), ("sliced", 1), ("streamed", 1)]
+    ("method", "server"), [*product(["sliced", "streamed", MULTICALL], [0, 1])]
 )
 """Server 1 is a follower, which forwards these methods."""
 
@@ -67,7 +69,7 @@ class Computation:
 
 
 @asynccontextmanager
-async def running_call(config, method, server, header, copies=1):
+async def running_call(config, method, server, header, *, copies=1, version="1.1"):
     """Start a leader and a follower, and yield a client's socket once its call is computing."""
     work = Computation()
     databases = [make_database(member(0)), make_database(member(0))]
@@ -80,7 +82,10 @@ async def running_call(config, method, server, header, copies=1):
     follower.members = Configuration((leader, member(1)))
     follower.state = follower.state._replace(server_id=ServerId(1), role=Role.FOLLOWER)
     body = xmlrpc.client.dumps((ONEADMIN,), method)
-    request = f"POST /RPC2 HTTP/1.1\r\nHost: a\r\nContent-Length: {len(body)}\r\n{header}\r\n{body}"
+    if method == MULTICALL:
+        body = xmlrpc.client.dumps(([{"methodName": "sliced", "params": [ONEADMIN]}],), method)
+    request = f"POST /RPC2 HTTP/{version}\r\nHost: a\r\nContent-Length: {len(body)}\r\n"
+    request += f"{header}\r\n{body}"
     try:
         with socket.create_connection(("127.0.0.1", servers[server].port), timeout=8) as client:
             async with asyncio.timeout(8):  # less than the timeout of a forwarded call
@@ -149,8 +154,24 @@ def test_a_half_closed_client_gets_its_slow_answers_intact(config, method, serve
     for _ in range(2):
         response = http.client.HTTPResponse(SimpleNamespace(makefile=lambda _mode: received))
         response.begin()
-        assert xmlrpc.client.loads(response.read())[0][0][:2] == [True, "<A></A>"]
+        answer = xmlrpc.client.loads(response.read())[0][0]
+        assert (answer[0][0] if method == MULTICALL else answer)[:2] == [True, "<A></A>"]
     assert received.read() == b""
+
+
+def test_the_probes_of_a_multicall_without_chunks_are_only_whitespace(config):
+    async def scenario():
+        async with running_call(config, MULTICALL, 0, "", version="1.0") as (client, work):
+            client.shutdown(socket.SHUT_WR)
+            for _ in range(10):  # some polls
+                await work.wait_for_progress()
+            work.may_end = True
+            with client.makefile("rb") as file:
+                return await asyncio.to_thread(file.read)
+
+    results = etree.fromstring(event_loop.run(scenario()).partition(b"\r\n\r\n")[2]).find(".//data")
+    assert results.text.isspace()
+    assert results.findtext(".//string") == "<A></A>"
 
 
 @BOTH_PARSERS

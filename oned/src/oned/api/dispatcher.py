@@ -27,6 +27,7 @@ from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
 
 _UNWATCHED = nullcontext()
+_NEWLINE_CHUNK = b"1\r\n\n\r\n"
 
 
 class Dispatcher:
@@ -86,7 +87,11 @@ class Dispatcher:
             return _UNWATCHED
         if envelope.hops and request.name in self.changes.outbox.triggers:
             return _UNWATCHED
-        return self._disconnects.watch(envelope.connection, is_responding=envelope.is_responding)
+        if not envelope.is_responding:
+            return self._disconnects.watch(envelope.connection)
+        # XML allows whitespace between the results of a multicall.
+        filler = _NEWLINE_CHUNK if envelope.is_chunked else b"\n"
+        return self._disconnects.watch(envelope.connection, is_responding=True, filler=filler)
 
     async def check_start(self, start: Envelope) -> bytes | None:
         """Authenticate a large request from its first bytes, before the rest is read.

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, Protocol
 
 import structlog
-from aiohttp import web
+from aiohttp import HttpVersion11, web
 
 from oned.api.bodies import SMALL, Bodies, Refused
 from oned.api.dispatcher import Dispatcher
@@ -209,6 +209,7 @@ class HttpCalls:
                 linearizable=consistency == LINEARIZABLE,
                 stale=consistency == STALE,
                 connection=protocol,
+                is_chunked=request.version >= HttpVersion11,
             )
             answer = await self._dispatcher.answer(envelope)
             if not isinstance(answer, bytes):

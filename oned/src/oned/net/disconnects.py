@@ -45,7 +45,9 @@ class Disconnects:
         self._tasks: dict[_Watch, asyncio.Task[Any] | None] = {}
         self._is_polling = False
 
-    def watch(self, connection: Connection, *, is_responding: bool = False) -> _Watch:
+    def watch(
+        self, connection: Connection, *, is_responding: bool = False, filler: bytes = b""
+    ) -> _Watch:
         """Return a context manager that cancels the current task if the client disconnects.
 
         The block must change nothing, since it may end at any ``await``.
@@ -54,11 +56,13 @@ class Disconnects:
             connection: the connection of the request that the current task serves.
             is_responding: the response's headers have been sent. If not, the block must not
                 send them.
+            filler: bytes that the client ignores at this point of the response. They are the probe
+                of a block that runs after the headers, but sends nothing itself.
         """
         if not self._is_polling:
             self._is_polling = True
             asyncio.get_running_loop().call_later(_POLL_SECONDS, self._poll)
-        return _Watch(self._tasks, connection, is_responding)
+        return _Watch(self._tasks, connection, is_responding, filler)
 
     def _poll(self) -> None:
         """Cancel the tasks whose clients are gone, and poll again later if any are watched."""
@@ -84,10 +88,12 @@ class _Watch:
         tasks: dict[_Watch, asyncio.Task[Any] | None],
         connection: Connection,
         is_responding: bool,
+        filler: bytes,
     ) -> None:
         self._tasks = tasks
         self._connection = connection
         self._is_responding = is_responding
+        self._filler = filler
 
     def __enter__(self) -> Self:
         self._tasks[self] = asyncio.current_task()
@@ -124,10 +130,13 @@ class _Watch:
     def _probe(self) -> None:
         """Send the client one byte of its response early, to find out whether it is still there.
 
-        If the headers have been sent, this only requests the probe, and ``with_probes`` yields the
-        byte.
+        If the headers have been sent, this sends the filler. Without one it only requests the
+        probe, and ``with_probes`` yields the byte.
         """
         connection = self._connection
+        if self._filler:
+            connection.transport.write(self._filler)
+            return
         if self._is_responding:
             self._is_probe_due = True
             return

@@ -24,6 +24,7 @@ class Envelope(Struct, frozen=True):
         stale: a read does not wait for that confirmation.
         connection: the client's. A read is cancelled if it is closed.
         is_responding: the response's headers have been sent, as for the calls of a multicall.
+        is_chunked: a streamed response uses chunked encoding, which HTTP/1.0 lacks.
     """
 
     body: bytes
@@ -33,6 +34,7 @@ class Envelope(Struct, frozen=True):
     stale: bool = False
     connection: Connection | None = None
     is_responding: bool = False
+    is_chunked: bool = True
 
 
 class Request(Struct, frozen=True):
