@@ -133,6 +133,19 @@ async def test_a_preview_stops_when_its_page_gives_up(admin, add_host, monkeypat
     assert await asyncio.wait_for(stopped.wait(), 10)
 
 
+@pytest.mark.parametrize(("limit", "value"), [("EXAMINED_MAX", 2), ("_REJECTIONS_MAX", 1)])
+async def test_flush_says_if_it_has_not_checked_all(
+    admin, one, add_host, monkeypatch, *, limit, value
+):
+    monkeypatch.setattr(flushes, limit, value)
+    home = await add_host("home")
+    await add_host("other")
+    for _ in range(3):
+        await one("vm.deploy", await one("vm.allocate", "CPU=1 MEMORY=1", True), home)
+    notes = (await describe(admin, "host-flush", home))["notes"]
+    assert notes[2:] == ["Only the first 2 of its 3 VMs were checked."]
+
+
 async def test_flush_names_the_vms_that_cannot_move(admin, one, add_host):
     home = await add_host("home")
     for name in ("web", "db"):

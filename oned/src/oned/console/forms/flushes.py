@@ -1,24 +1,24 @@
-"""Predicts which VMs the scheduler cannot move when their host is flushed (emptied)."""
+"""Tells the user which VMs the scheduler cannot move when their host is flushed (emptied)."""
 
 from __future__ import annotations
 
+import math
+
 from oned.console import messages
-from oned.console.forms import dry_runs
-from oned.console.forms.base import ApiCall
 from oned.console.names import Names
 from oned.console.viewer import Viewer
+from oned.model import activation
 from oned.model.calls import wording
 from oned.model.calls.failures import Failure
 from oned.resources.datastores.model import Datastore
 from oned.resources.hosts.model import Host
-from oned.resources.vms.capacity import demand
-from oned.resources.vms.ha import evacuation
-from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import rescheduling
+from oned.resources.vms.scheduler.flushing import Simulation
 from oned.resources.vms.scheduler.offers import Offers, stored_ids
 from oned.transactions.fair_scheduling import pause
 
-EXAMINED_MAX = 500
+EXAMINED_MAX = 1000
+_REJECTIONS_MAX = 10_000
+"""Bounds a preview's time: a VM that fits nowhere is tested against every host, at 20 µs each."""
 _SHOWN = 5
 
 
@@ -27,7 +27,31 @@ async def obstacles(viewer: Viewer, host_id: int) -> dict[int, str]:
 
     VMs that can move use up capacity for those after them. At most ``EXAMINED_MAX`` are examined.
     """
+    reasons, _ = await _simulate(viewer, host_id)
+    return reasons
+
+
+async def forecast(viewer: Viewer, host_id: int) -> list[str]:
+    """Return sentences on a host's VMs that cannot move, and on any that were not examined."""
+    count = len(viewer.call().load(Host, host_id).vms)
+    reasons, examined = await _simulate(viewer, host_id, _REJECTIONS_MAX)
+    sentences = notes(viewer, reasons)
+    if examined < count:
+        sentences.append(f"Only the first {examined:,} of its {count:,} VMs were checked.")
+    return sentences
+
+
+async def _simulate(
+    viewer: Viewer, host_id: int, rejections_max: float = math.inf
+) -> tuple[dict[int, str], int]:
+    """Return the reason, by ID, for each VM that would stay, and the number of VMs examined.
+
+    Stops early once the VMs that stay, times the other hosts, exceed ``rejections_max``.
+    """
     call = viewer.call()
+    vm_ids = sorted(call.load(Host, host_id).vms)[:EXAMINED_MAX]
+    if viewer.services.phase is not activation.Phase.ACTIVE:
+        return dict.fromkeys(vm_ids, activation.refusal(call.reader).reason), len(vm_ids)
     offers = Offers()
     reasons = {}
     for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
@@ -35,39 +59,17 @@ async def obstacles(viewer: Viewer, host_id: int) -> dict[int, str]:
     for oid in stored_ids(call, Host.KIND):
         offers.put_host(oid, Host.load(call.reader, oid))
         await pause()
-    for oid in sorted(call.load(Host, host_id).vms)[:EXAMINED_MAX]:
+    simulation = Simulation(viewer.call(), host_id, offers)
+    for examined, oid in enumerate(vm_ids, 1):
         try:
-            await _rehearse(viewer, oid, offers)
+            for _ in simulation.move(oid):
+                await pause()
         except Failure as failure:
             reasons[oid] = failure.reason
+            if len(reasons) * len(offers.hosts) > rejections_max:
+                return reasons, examined
         await pause()
-    return reasons
-
-
-async def _rehearse(viewer: Viewer, oid: int, offers: Offers) -> None:
-    """Simulate rescheduling a VM, and reserve its capacity on the chosen host in ``offers``.
-
-    Raises:
-        Failure: the VM cannot move.
-    """
-    await _decide(viewer, ApiCall("one.vm.action", "resched", oid))
-    screening = rescheduling.screen(viewer.call(), oid, offers)
-    for _ in screening.slices:
-        await pause()
-    call = viewer.call()
-    vm = call.load(Vm, oid)
-    target = rescheduling.choose_host(call, oid, offers, screening)
-    if not evacuation.has_fenced_home(call, vm):
-        settings = call.config.migration
-        how = bool(settings.live_rescheds), True, -1, settings.cold_mode
-        await _decide(viewer, ApiCall("one.vm.migrate", oid, target, *how))
-    offers.ranking.book(target, demand.capacity(vm))
-
-
-async def _decide(viewer: Viewer, wanted: ApiCall) -> None:
-    """Dry-run a call, and raise its ``Failure`` if it would be refused."""
-    if failure := (await dry_runs.decide(viewer, wanted)).failure:
-        raise failure
+    return reasons, len(vm_ids)
 
 
 def notes(viewer: Viewer, staying: dict[int, str]) -> list[str]:

@@ -108,7 +108,7 @@ class Flush(Disable):
 
     async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
         """Return notes on the VMs that the scheduler could not move off the host."""
-        return flushes.notes(self.viewer, await flushes.obstacles(self.viewer, self.id))
+        return await flushes.forecast(self.viewer, self.id)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
         """Mark the VMs of the host ``answer`` for rescheduling. Return notes on those that stay.

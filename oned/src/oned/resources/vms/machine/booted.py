@@ -75,7 +75,7 @@ def _at_home(call: Call, vm: Vm) -> str:
     """Return the exact machine type that a boot on the VM's last host would get, or "" if
     unknown.
     """
-    if (home := Host.load(call.reader, vm.current_history.hid)) is None:
+    if (home := call.peek(Host, vm.current_history.hid)) is None:
         return ""
     wanted = hardware.machine_type(vm) or "pc"
     aliases = dict(

@@ -16,11 +16,14 @@ from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.migration import Arrival
+from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
 from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step
 from oned.resources.vms.machine import firmware
+from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import orders
 from oned.resources.vms.steps.migration.move import Move
 from oned.resources.vms.storage import file_images
@@ -45,34 +48,41 @@ class LiveMigrate(Move):
     def begin(self, run: Run) -> Next:
         """Reserve the target, and continue with ``receive``. Refuse a VM that cannot move live."""
         self.reserve(run, keeps_memory=True)
-        if self.datastore_id != run.placement(Role.HOME).ds_id:
-            backend = run.call.load(Datastore, self.datastore_id).backend
+        return self.receive
+
+    def check(
+        self, call: Call, vm: Vm, host: Host, datastore: Datastore, *, keeps_memory: bool
+    ) -> None:
+        """Raise ``Failure`` as ``Move.check`` does, and if the VM cannot move while it runs."""
+        super().check(call, vm, host, datastore, keeps_memory=keeps_memory)
+        backend = datastore.backend
+        changes_datastore = datastore.oid != vm.current_history.ds_id
+        if changes_datastore:
             if not backend.can_migrate_live:
                 raise action_error(
                     "This datastore's driver cannot move the disks of a running VM",
                     attribute="LIVE",
                 )
-            if firmware.state_files(run.vm):
+            if firmware.state_files(vm):
                 raise _not_live(
                     "UEFI variables and TPM state cannot move to another datastore while the guest"
                     " runs"
                 )
-            if file_images.boot_records(run.vm):  # The running domain would keep their old paths.
+            if file_images.boot_records(vm):  # The running domain would keep their old paths.
                 raise _not_live(
                     "A kernel from KERNEL_DS cannot move to another datastore while the guest runs"
                 )
-            if not orders.is_same_host(run, Role.TARGET):
+            if host.oid != vm.current_history.hid:
                 raise action_error(
                     "A live migration cannot change both the host and the system datastore."
                     " Change one after the other",
                     attribute="LIVE",
                 )
-        if "SNAPSHOT" in run.vm.spec and not orders.is_same_directory(run, Role.TARGET):
+        if "SNAPSHOT" in vm.spec and (changes_datastore or not backend.shares_directories):
             raise _not_live(
                 "A live migration that copies disks would lose the system snapshots inside them",
                 ", or delete them first",
             )
-        return self.receive
 
     @step(State.MIGRATE, on=Role.TARGET, seconds=COPY_SECONDS)
     def receive(self, run: Run) -> Work:

@@ -7,7 +7,7 @@ for them. A *fenced* host has been powered off or cut off after a failure.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -18,6 +18,7 @@ from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms import affinity, lifecycle
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import migrate
 from oned.resources.vms.operations.migrate import SAVE
@@ -74,16 +75,32 @@ def choose_host(
 
     A host whose ID is in ``busy`` is chosen only if no other fits.
     """
-    vm = call.load(Vm, oid)
+    return best_host(call, call.load(Vm, oid), offers, screening, busy=busy)
+
+
+def best_host(
+    call: Call,
+    vm: Vm,
+    offers: Offers,
+    screening: Screening,
+    *,
+    busy: Collection[int] = (),
+    planned: Mapping[int, int] | None = None,
+) -> int:
+    """Return the ID of the best other host for a loaded VM, as ``choose_host`` does.
+
+    ``planned`` maps IDs of other VMs to the hosts on which affinity rules should assume them.
+    """
     home = vm.current_history
     stores = [demands.own_datastore(call, vm)]
     request = demands.build_request(
-        call, vm, offers, screening, keeps_memory=keeps_memory(call, vm)
+        call, vm, offers, screening, keeps_memory=keeps_memory(call, vm), planned=planned
     )
+    occupied = {home.hid, *(row.host_id for row in PLACEMENTS.find(call.reader, vm=vm.oid))}
     others = [
         offer
         for offer in screening.ordered(offers.ranking)
-        if oid not in (host := offers.hosts[offer.oid]).vms and host.vm_mad == home.vm_mad
+        if offer.oid not in occupied and offers.hosts[offer.oid].vm_mad == home.vm_mad
     ]
     if not others:
         raise action_error(f"No other host with VM_MAD {home.vm_mad} is enabled")

@@ -17,11 +17,13 @@ from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.migration import Adopt, Arrival, Vacate
+from oned.model.calls.call import Call
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.lifecycle import ABORT, COMMIT, FAIL, Next, Operation, Role, Run, step
+from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import checks, orders
 from oned.resources.vms.steps.migration.tables import ROUTES, Route
 from oned.resources.vms.storage import volumes
@@ -45,6 +47,21 @@ class Move(Operation):
     is_running: bool = False
     has_checkpoint: bool = False
 
+    def check(
+        self, call: Call, vm: Vm, host: Host, datastore: Datastore, *, keeps_memory: bool
+    ) -> None:
+        """Raise ``Failure`` if the VM cannot migrate to this host and system datastore.
+
+        Nothing is changed, so the preview of a flush calls this too. Quotas, ports and dedicated
+        resources are checked only by ``reserve``. ``keeps_memory`` means a move without a reboot.
+        """
+        checks.check_target(call, vm, host, datastore, keeps_memory=keeps_memory)
+        checks.check_hypervisor(vm, host, keeps_memory=keeps_memory)
+        if keeps_memory:
+            pci.check_memory_can_be_saved(vm)
+        if self.enforce:
+            checks.check_capacity(vm, host, datastore)
+
     def reserve(self, run: Run, *, keeps_memory: bool) -> None:
         """Validate the target host and datastore, add the target placement, and store the route.
 
@@ -58,12 +75,7 @@ class Move(Operation):
             self.datastore_id = vm.current_history.ds_id
         host = call.load(Host, self.host_id)
         datastore = call.load(Datastore, self.datastore_id)
-        checks.check_target(call, vm, host, datastore, keeps_memory=keeps_memory)
-        checks.check_hypervisor(vm, host, keeps_memory=keeps_memory)
-        if keeps_memory:
-            pci.check_memory_can_be_saved(vm)
-        if self.enforce:
-            checks.check_capacity(vm, host, datastore)
+        self.check(call, vm, host, datastore, keeps_memory=keeps_memory)
         if datastore.backend.shares_directories and datastore.oid != vm.current_history.ds_id:
             size_mb = volumes.system_mb(vm.spec.vectors("DISK"))
             run.draft.edit(Datastore, datastore.oid).debit(size_mb)
