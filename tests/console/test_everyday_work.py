@@ -59,7 +59,7 @@ def test_several_vms_get_a_question_and_a_result_each(demo, visit):
     demo.call("vm.lock", second, 1)
     confirm.press("Enter")
     admin.sees("1 of 3 accepted", "dialog")
-    results = {"fleet-a": "Accepted", "fleet-b": "RefusedIt is locked", "fleet-held": "Skipped"}
+    results = {"fleet-a": "Done", "fleet-b": "RefusedIt is locked", "fleet-held": "Skipped"}
     for name, result in results.items():
         expect(dialog.locator("li", has_text=name)).to_contain_text(result)
     admin.inspect("several-results")

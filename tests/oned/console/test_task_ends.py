@@ -10,6 +10,7 @@ from oned.resources.datastores import measurements
 from oned.resources.hosts import reports
 from oned.resources.reactions import results
 from oned.resources.vms.methods import backup_queue, due_actions
+from oned.resources.vms.scheduler import scheduling
 from tests.oned.console.browser import new_key, submit
 from tests.oned.resources.support.backup_zone import RESTIC
 from tests.oned.resources.support.life_cycle import REPORT, SPACE
@@ -78,6 +79,16 @@ async def test_a_creation_lasts_until_the_vm_runs(zone, one, vm):
     await one("vm.rename", vm, "shop")
     assert await zone.ends("Create", id=vm) == [("done", "", 2)]
     assert await zone.ends("Rename") == [("done", "", None)]
+
+
+@pytest.mark.parametrize("outcome", ["done", "failed"])
+async def test_the_creation_of_a_held_vm_ends_with_its_image(zone, one, outcome):
+    await one("image.allocate", "NAME=data TYPE=DATABLOCK SIZE=10", 1)
+    vm = await one("vm.allocate", "NAME=web CPU=1 MEMORY=64 DISK=[IMAGE_ID=0]", True)
+    assert await zone.ends("Create", id=vm) == [("queued", "Its images are being copied", None)]
+    await zone.answer(outcome)
+    await zone.decide(scheduling.carry_out, vm, None)
+    assert [status for status, *_ in await zone.ends("Create", id=vm)] == [outcome]
 
 
 async def test_a_failure_is_listed_once_and_outlasts_a_success_in_the_same_second(zone, one):
@@ -196,7 +207,7 @@ async def test_a_flush_ends_with_its_last_vm(zone, one, last):
     ((status, reason, minutes),) = await zone.ends("Flush")
     assert (status, minutes) == (last, 4)
     assert reason.startswith("2 of 2 VMs moved." if last == "done" else "1 of 2 VMs moved. b: ")
-    assert await zone.ends("Disable") == [("done", "", None)]
+    assert await zone.ends("Disable") == [("done", "No VM was moved.", None)]
 
 
 async def test_each_run_of_a_backup_job_has_its_own_end(zone, one, vm):

@@ -114,19 +114,24 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
 
     It has the ``id`` that the API answered and ``notes``, or else an ``error`` and its ``field``.
 
+    ``at_best`` is the status to show instead of "done", if the first call's end is not the form's.
+
     With an error, ``is_unknown`` says that the form may have been carried out nevertheless, and
     ``can_retry`` that the page should send it again.
     """
     form = _open(viewer, submit)
     answer = None
+    result: Json = {}
 
     async def send(call: ApiCall) -> int:
         """Send a follow-up call without an idempotency key, and return the answered ID."""
+        if call.method == "one.image.allocate":  # No receipt points to this import.
+            result["at_best"] = "accepted"
         return await viewer.write(call.method, *call.parameters)
 
     try:
         answer = await _send_once(form, submit)
-        result = {"id": answer, "notes": await form.follow_up(answer, send)}
+        result.update(id=answer, notes=await form.follow_up(answer, send))
         return result | {"page": form.page} if form.page else result
     except Failure as failure:
         # With the code ACTION, it is the receipt that is missing, and no repeat would find it.
@@ -134,7 +139,8 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
         is_retryable = is_lost or failure.kind is FailureKind.TRANSIENT
         refused = form.explain(failure)
         if answer is not None and not is_retryable:
-            return {"id": answer, "notes": [f"It was done only in part. {refused.text}"]}
+            note = f"It was done only in part. {refused.text}"
+            return {"id": answer, "notes": [note], "at_best": "partial"}
         is_unknown = answer is not None or failure.kind is FailureKind.UNKNOWN
         problem = {"error": refused.text, "field": refused.field}
         return problem | {"is_unknown": is_unknown, "can_retry": is_retryable}

@@ -139,7 +139,7 @@ class TaskStates:
             if (move := await self._in_log(names, oid, numbers, flush))
         }
         if not moves:
-            return TaskState("done")
+            return TaskState("done", "No VM was moved." if change.vms else "")
         state = _combined(list(moves.values()))
         moved = sum(move.status == "done" for move in moves.values())
         reason = f"{moved} of {len(change.vms)} VMs moved."
@@ -192,7 +192,7 @@ def _combined(states: list[TaskState]) -> TaskState:
     """Return the state of several tasks together, which end when the last of them does."""
     if not states:
         return TaskState("done")
-    decisive = min(states, key=lambda state: _PRECEDENCE.index(state.status))
+    decisive = min(states, key=lambda state: (_PRECEDENCE.index(state.status), not state.errors))
     ends = [state.ended for state in states if state.ended is not None]
     has_ended = ends and not any(state.status in (*UNFINISHED, "accepted") for state in states)
     errors = tuple(error for state in states for error in state.errors)

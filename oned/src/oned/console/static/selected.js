@@ -3,6 +3,7 @@
 import { h, patch } from "./dom.js";
 import { count, plural } from "./format.js";
 import { describe, submit } from "./forms.js";
+import { followTask, taskSummary, toneAndWord } from "./tasks.js";
 import { badge, named } from "./widgets.js";
 
 /** Fewer than the receipts that the zone keeps for a user, so that each action can be repeated safely. */
@@ -52,7 +53,7 @@ async function actOn(vms, form, label, accepted) {
   const having = (result) => vms.filter((it) => it.result === result);
 
   function draw() {
-    const [ready, done] = [having("Ready").length, having("Accepted").length];
+    const [ready, done] = [having("Ready").length, vms.filter((vm) => vm.isAccepted).length];
     const status = {
       checking: "Checking…",
       asking: ready < vms.length && `${count(vms.length - ready)} of them cannot do this now, and will be skipped.`,
@@ -80,6 +81,8 @@ async function actOn(vms, form, label, accepted) {
       const answer = await submit({ form, id: vm.id }, (text) => set(vm, "warn", "Waiting", text));
       if (answer.ok) accepted(vm);
       set(vm, ...(answer.ok ? ["good", "Accepted"] : [answer.is_unknown ? "warn" : "bad", answer.is_unknown ? "Unknown" : "Refused", answer.error]));
+      vm.isAccepted = answer.ok;
+      if (answer.ok) followTask(answer, (task) => dialog.open && (vm.result !== taskSummary(task) || vm.reason !== task.reason) && set(vm, toneAndWord(task)[0], taskSummary(task), task.reason));
     });
     phase = "ended";
     draw();

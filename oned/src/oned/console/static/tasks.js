@@ -109,13 +109,14 @@ export function updateTasks() {
 /**
  * Show a notice that follows a successful submit's task. A dismissed one returns only if the task fails.
  * @param {string} title
- * @param {{ key: string, level: number, notes: string[] }} answer
+ * @param {{ key: string, level: number, notes: string[], at_best?: string }} answer
  */
-export function taskNotice(title, { key, level, notes }) {
+export function taskNotice(title, { key, level, notes, at_best }) {
   const tone = notes.length ? "warn" : "info following";
   const pending = notice(tone, title, "Accepted.", ...notes);
-  if (level >= LEVEL) sessionStorage.setItem(STORAGE_PREFIX + key, JSON.stringify([userName(), title]));
-  followTask({ key, level }, (task) => {
+  if (level >= LEVEL) sessionStorage.setItem(STORAGE_PREFIX + key, JSON.stringify([userName(), title, { notes, at_best }]));
+  followTask({ key, level }, (state) => {
+    const task = at_best && state.status === "done" ? { status: at_best } : state;
     const summary = `${taskSummary(task)}.`;
     // Screen readers announce the end, but not each second before it.
     if (isUnfinished(task)) return pending.show(tone, title, h("span", { "aria-live": "off" }, summary, " ", task.reason, progressBar(task)), ...notes);
@@ -131,8 +132,8 @@ const userName = () => /** @type {Record<string, { data?: { user: string } }>} *
 function restoreNotices() {
   isRestored = true;
   for (const name of Object.keys(sessionStorage).filter((stored) => stored.startsWith(STORAGE_PREFIX)).sort()) {
-    const [user, title] = JSON.parse(sessionStorage.getItem(name) ?? "[]");
-    if (user === userName()) taskNotice(title, { key: name.slice(STORAGE_PREFIX.length), level: LEVEL, notes: [] });
+    const [user, title, answer] = JSON.parse(sessionStorage.getItem(name) ?? "[]");
+    if (user === userName()) taskNotice(title, { ...answer, key: name.slice(STORAGE_PREFIX.length), level: LEVEL });
     else sessionStorage.removeItem(name);
   }
 }
