@@ -7,11 +7,14 @@ import base64
 import pytest
 
 from oned.console.names import distinct_labels
+from oned.model.access.permissions import Permissions
 from oned.model.tables.entry import Change
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.resources.vms.model import Vm
+from oned.template import Template
 from tests.oned.console.browser import Browser, describe, submit
+from tests.oned.console.stock import add_image
 
 PUBLIC = (1, 1, 0, 1, 0, 0, 1, 0, 0)
 ALICE, BOB, SSH, WEB = 2, 3, "100", "101"
@@ -114,6 +117,14 @@ async def test_a_templates_key_is_shown_and_can_be_left_out(admin, bob, one, tex
     preview = await describe(admin, "vm-create", oid)
     assert holders(*preview["results"]) == [("alice@laptop", "alice", True)]
     assert await keys_of(one, await done(bob, "vm-create", oid, ONLY_ENTERED="YES")) == {key("bob")}
+
+
+async def test_a_disk_that_a_colleague_saved_is_warned_of(alice, bob, one, database):
+    saved = {"template": Template.parse("SAVED_VM_ID=7"), "permissions": Permissions(0o644)}
+    add_image(database, 0, "golden", uid=ALICE, uname="alice", gid=1, format="raw", **saved)
+    oid = await template(one, "DISK=[IMAGE_ID=0]")
+    assert "golden of alice was saved" in (await describe(bob, "vm-create", oid))["notes"][0]
+    assert "was saved" not in str(await describe(alice, "vm-create", oid))
 
 
 @pytest.mark.parametrize("form", ["vm-owner", "user-transfer"])

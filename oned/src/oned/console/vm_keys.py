@@ -73,7 +73,7 @@ def _related_users(call: Call, subject: Vm | VmTemplate) -> list[User]:
 
 
 def _remarks(call: Call, subject: Vm | VmTemplate, *, has_keys: bool) -> list[str]:
-    """Return sentences on keys that cannot be listed, and on the context's other ways to log in."""
+    """Return sentences on keys that cannot be listed, and on other ways to log in."""
     is_vm = isinstance(subject, Vm)
     attributes = subject.spec if isinstance(subject, Vm) else subject.template
     text = authorized_keys.context_text(attributes)
@@ -88,5 +88,5 @@ def _remarks(call: Call, subject: Vm | VmTemplate, *, has_keys: bool) -> list[st
     if others := [noun for noun, items in _OTHER_LOGINS.items() if any(map(context.get, items))]:
         remarks.append(f"The guest also gets {' and '.join(others)}, which may admit others.")
     if any(disks.has_image(disk) for disk in attributes.vectors("DISK")):
-        remarks.append("Any keys that are already on its disks work too, and are not listed.")
+        remarks.append("Its disks may hold other keys.")
     return remarks

@@ -59,6 +59,8 @@ class Exposure:
         for nic, network_id in zip(nics, network_ids, strict=True):
             admits, is_open = await self._inbound(nic, is_vm=is_vm)
             label = labels.get(network_id) or nic.get("NETWORK") or "A network"
+            if len(nics) > 1:
+                label += f" (NIC{nic.get('NIC_ID', len(rows))})"
             rows.append({"network": label, "admits": admits, "is_open": is_open})
         if any(map(pci.is_nic, devices.vectors("PCI"))):
             admits = ["All traffic: security groups do not apply to it"]

@@ -68,7 +68,7 @@ def group_field(viewer: Viewer, usual: str, proposed: Option | None = None) -> F
         _GROUP,
         "Security group",
         default=proposed.value if proposed else "",
-        hint="A group chosen here replaces all others, and applies from the start.",
+        hint="A group chosen here replaces all others from the start.",
         options=options,
         supplies=tuple(
             f"{nic}/{item}"

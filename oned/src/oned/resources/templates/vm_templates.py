@@ -435,9 +435,7 @@ def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, ho
             raise
         text = f"Error allocating a new {KIND.word}. {failure.text}"
         raise failure.restated(Code.ALLOCATE, text) from None
-    authorized_keys.warn_of_inherited(
-        draft.call, vm, stored=origin.template, merged=source.template
-    )
+    authorized_keys.warn_of_inherited(draft, vm, stored=origin.template, merged=source.template)
     return vm
 
 

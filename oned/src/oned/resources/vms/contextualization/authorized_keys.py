@@ -11,12 +11,14 @@ from collections.abc import Collection
 from itertools import islice
 from typing import TypeAlias
 
+from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import sealing
 from oned.model.common.ownership import CHOWNED
 from oned.model.pools.objects import PoolObject
+from oned.resources.images import Image
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector, ssh_keys
 
@@ -30,10 +32,13 @@ KeyLines: TypeAlias = dict[str, str]
 
 def _parse(text: str) -> KeyLines:
     """Return the lines of a list of keys, by fingerprint."""
-    return {
-        key.fingerprint if (key := ssh_keys.read(line)) else line: line
-        for line in ssh_keys.lines(text)
-    }
+    return {_fingerprint(line) or line: line for line in dict.fromkeys(ssh_keys.lines(text))}
+
+
+def _fingerprint(line: str) -> str:
+    """Return the fingerprint of the only key in a line; "" if it has none, or seems to have two."""
+    key = ssh_keys.read(line) if line.count(" AAAA") + line.count("\tAAAA") == 1 else None
+    return key.fingerprint if key else ""
 
 
 def context_text(attributes: Template) -> str:
@@ -84,7 +89,7 @@ def drop_personal(call: Call, vm: Vm, copy: Template, original: Template) -> Non
     The keys and variables of the VM's ``original`` template stay. ``$USER[SSH_PUBLIC_KEY]``
     replaces the others, and the reply warns of those that it would not bring back for the caller.
     """
-    before = of_template(copy)
+    before = of_template(copy) | of_user(call, vm.uid)
     keys = _parse(context_text(vm.spec))
     for name, value, _ in list(copy):  # Answers to user inputs, and keys typed into the console.
         if isinstance(value, str) and (name == KEY or _has_any(value, keys)):
@@ -99,15 +104,18 @@ def drop_personal(call: Call, vm: Vm, copy: Template, original: Template) -> Non
         ]
         text = "\n".join(dict.fromkeys((*kept, OWNERS_KEYS)))
         copy.set("CONTEXT", Vector({**(copy.vector("CONTEXT") or {}), KEY: text}))
-    remaining = of_template(copy) | of_user(call, call.caller.uid)
-    dropped = [line for fingerprint, line in before.items() if fingerprint not in remaining]
+    gone = before.keys() - of_template(copy).keys() - of_user(call, call.caller.uid).keys()
+    dropped = [line for fingerprint, line in keys.items() if fingerprint in gone]
     if dropped and not are_encrypted(call):
-        call.warn(f"The copy's context leaves out these SSH keys: {_listed(dropped)}.")
+        call.warn(
+            f"The copy's context leaves out these SSH keys: {_listed(dropped)}. If the guest has"
+            " installed them, they stay on copied disks."
+        )
 
 
 def _has_any(text: str, keys: KeyLines) -> bool:
     """Return True if a line of ``text`` is a valid key that is among ``keys``."""
-    return any(key and key.fingerprint in keys for key in map(ssh_keys.read, ssh_keys.lines(text)))
+    return any(_fingerprint(line) in keys for line in ssh_keys.lines(text))
 
 
 def warn_of_foreign(
@@ -128,14 +136,23 @@ def warn_of_foreign(
         )
 
 
-def warn_of_inherited(call: Call, vm: Vm, *, stored: Template, merged: Template) -> None:
-    """Add a warning to the reply if a new VM has foreign keys from its ``stored`` template.
+def warn_of_inherited(draft: Draft, vm: Vm, *, stored: Template, merged: Template) -> None:
+    """Add warnings to the reply if a new VM may have foreign keys from its ``stored`` template.
 
-    ``merged`` is that template with the caller's extra attributes.
+    They can be in its context, or on a disk that another user saved from a VM, unless that image
+    belongs to the administrators. ``merged`` is the template with the caller's extra attributes.
     """
     if context_text(merged) not in ("", OWNERS_KEYS):
         chosen = of_template(merged).keys() - of_template(stored).keys()
-        warn_of_foreign(call, vm, "The template gives the VM", chosen)
+        warn_of_foreign(draft.call, vm, "The template gives the VM", chosen)
+    image_ids = [int(disk["IMAGE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk]
+    for oid in image_ids:
+        image = draft.edit(Image, oid)  # The new VM has put it into the draft already.
+        if "SAVED_VM_ID" in image.template and image.uid != vm.uid and image.gid != ONEADMIN:
+            draft.call.warn(
+                f"The image {image.name} of {image.uname} was saved from a VM, and may still"
+                " accept that VM's SSH keys. Check authorized_keys in the guest."
+            )
 
 
 @CHOWNED.of(Vm)
