@@ -75,6 +75,7 @@ async def test_a_copy_for_a_colleague_lacks_the_authors_keys(  # noqa: PLR0917
 ):
     oid = await template(one, f'CONTEXT=[NETWORK=YES, SSH_PUBLIC_KEY="{written}"]')
     vm = await done(alice, "vm-create", oid, **typed)
+    assert len((await describe(alice, form, vm))["results"]) == 1  # the copy, not the source
     if form == "vm-save":
         saved = await done(alice, form, vm)
         await one("template.chmod", saved, *PUBLIC)
@@ -117,6 +118,13 @@ async def test_a_templates_key_is_shown_and_can_be_left_out(admin, bob, one, tex
     preview = await describe(admin, "vm-create", oid)
     assert holders(*preview["results"]) == [("alice@laptop", "alice", True)]
     assert await keys_of(one, await done(bob, "vm-create", oid, ONLY_ENTERED="YES")) == {key("bob")}
+
+
+async def test_a_key_at_the_end_of_a_long_list_is_shown(bob, one):
+    text = "#\n" * 20_000 + key("alice")
+    oid = await template(one, f'CONTEXT=[SSH_PUBLIC_KEY="{text}"]')
+    preview = await describe(bob, "vm-create", oid, SSH_PUBLIC_KEY="")
+    assert holders(*preview["results"]) == [("alice@laptop", "", True)]
 
 
 async def test_a_disk_that_a_colleague_saved_is_warned_of(alice, bob, one, database):

@@ -81,6 +81,17 @@ async def test_a_refused_installation_marks_its_field_and_changes_nothing(  # no
     assert early["fields"]
 
 
+async def test_an_installation_shows_who_owns_what_it_uses(alice):
+    (result,) = (await describe(alice, "vm-install", **ANSWERS, SECURITY_GROUP=SSH))["results"]
+    owners = {row["name"]: row["owner"] for row in result["uses"]}
+    assert owners == {
+        "web-0-disk-0": "alice",
+        "setup": "oneadmin",
+        "fw": "oneadmin",
+        "ssh": "alice",
+    }
+
+
 async def test_the_new_disk_counts_once_in_the_datastores_quota(alice, one):
     await one("user.quota", 2, "DATASTORE=[ID=100, SIZE=20480, IMAGES=1]")
     quotas = (await describe(alice, "vm-install", **ANSWERS))["quotas"]

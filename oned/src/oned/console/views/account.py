@@ -214,13 +214,15 @@ def _quota_rows(names: Names, holder: etree._Element) -> Iterator[Json]:
             {item.findtext(section.key) or "": item for item in holder.iterfind(prefix + path)}
             for prefix in ("", f"DEFAULT_{holder.tag!s}_QUOTAS/")
         )
+        ids = [int(key) for key in {*own, *defaults} if key.isdecimal()]
+        places = names.labels(_PLACES[section.item], ids)
         for key in sorted({*own, *defaults, *([""] if section.item == "VM" else [])}):
             for metric in section.limits:
                 limit = _limit(metric, own.get(key), defaults.get(key))
                 is_basic = section.item == "VM" and not key and metric in _ALWAYS_SHOWN
                 if limit is not None or is_basic:
                     used = own[key].findtext(f"{metric}_USED") if key in own else ""
-                    place = names.of(_PLACES[section.item], int(key)) if key.isdecimal() else None
+                    place = places.get(int(key)) if key.isdecimal() else None
                     row = {"item": section.item, "key": key, "metric": metric, "limit": limit}
                     yield row | {"used": number(used) or 0, "place": place}
 

@@ -17,7 +17,7 @@ function objectOf(page, { object, noun, former_name }) {
   const { type, id, name } = object;
   if (name === null) return named([capital(object.noun), former_name].filter(Boolean).join(" "), `#${id}${type === "acl" ? "" : page.account.is_admin ? " · deleted" : " · deleted, or not shared with you"}`);
   if (type === "user" && name === page.account.user) return named(link("account", name), capital(object.noun));
-  return named(PATHS[type] ? link(`${PATHS[type]}/${id}${type === "vm" ? "/activity" : ""}`, name) : name, capital(object.noun));
+  return named(PATHS[type] ? link(`${PATHS[type]}/${id}${type === "vm" ? "/activity" : ""}`, name) : name, `${capital(object.noun)} · #${id}`);
 }
 
 function author({ user, via, service, address, author: source }) {

@@ -24,6 +24,8 @@ from oned.template import Template, Vector, ssh_keys
 
 KEY = "SSH_PUBLIC_KEY"
 OWNERS_KEYS = f"$USER[{KEY}]"
+_LINES_MAX = 512
+"""The most lines of one text that are parsed, so that a long one cannot stall the leader."""
 _NAMED_MAX = 3
 """The most keys that a warning names."""
 
@@ -32,7 +34,15 @@ KeyLines: TypeAlias = dict[str, str]
 
 def _parse(text: str) -> KeyLines:
     """Return the lines of a list of keys, by fingerprint."""
-    return {_fingerprint(line) or line: line for line in dict.fromkeys(ssh_keys.lines(text))}
+    return {_fingerprint(line) or line: line for line in _lines(text)}
+
+
+def _lines(text: str) -> list[str]:
+    """Return the keys in the first ``_LINES_MAX`` lines, and any further text as one more entry."""
+    lines = text.splitlines()
+    first = ssh_keys.lines("\n".join(lines[:_LINES_MAX]))
+    rest = "\n".join(lines[_LINES_MAX:]).strip()
+    return [*first, rest] if rest else first
 
 
 def _fingerprint(line: str) -> str:
@@ -73,7 +83,7 @@ def of_template(template: Template) -> KeyLines:
     """
     text = context_text(template)
     words = set(text.upper().split())
-    parts = [line for line in ssh_keys.lines(text) if not _is_variable(line)]
+    parts = [line for line in _lines(text) if not _is_variable(line)]
     parts += [text for name, text, _ in template if isinstance(text, str) and f"${name}" in words]
     return _parse("\n".join(parts))
 
@@ -115,7 +125,7 @@ def drop_personal(call: Call, vm: Vm, copy: Template, original: Template) -> Non
 
 def _has_any(text: str, keys: KeyLines) -> bool:
     """Return True if a line of ``text`` is a valid key that is among ``keys``."""
-    return any(_fingerprint(line) in keys for line in ssh_keys.lines(text))
+    return "AAAA" in text and any(_fingerprint(line) in keys for line in _lines(text))
 
 
 def warn_of_foreign(
