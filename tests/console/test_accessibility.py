@@ -104,7 +104,7 @@ def test_every_dialog(demo, visit, objects):
     page.route("**/form", lambda it: it.fulfill(json=_with_note(it.fetch().json())))
 
     def check_dialog(form, *skipped):
-        expect(dialog).to_be_visible()
+        expect(dialog.locator("form")).to_be_visible()  # A slow one follows a waiting dialog.
         assert dialog.evaluate("(it) => it.contains(document.activeElement)"), form
         check(admin, f"dialog-{form}", *skipped)
         page.keyboard.press("Escape")

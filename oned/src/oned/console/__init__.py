@@ -10,7 +10,8 @@ in the login cookie, and a *viewer* is a logged-in user's access to the API.
 - ``routes`` has the HTTP paths, ``guards`` their cross-site checks, and ``assets`` serves files.
 - ``logins``, ``second_factors`` and ``sign_on`` log users in and out.
 - ``viewer`` reads and writes with a user's rights.
-- ``live`` is a page's WebSocket, which resends a view when it changes; ``ticks`` is its timer.
+- ``live`` is a page's WebSocket, which resends a view when it changes; ``ticks`` is its timer,
+  and ``refresh_budget`` limits its CPU time.
 - ``views`` computes the views from this server's tables.
 - ``selection`` keeps a filtered, sorted list current, with the help of ``changed_objects`` and of
   the search and sort values in ``cache``.
@@ -22,6 +23,7 @@ in the login cookie, and a *viewer* is a logged-in user's access to the API.
   errors.
 - ``task_states`` tells whether the work of a call still runs, or how it ended.
 - ``forms`` declares the forms; ``submits`` previews them, and submits each exactly once.
+  ``form_requests`` bounds the work of repeated requests.
 - ``actions`` and ``outcomes`` serve pages of release 0.3 that stay open during an upgrade.
 - ``vm_keys`` describes the SSH keys of a VM or template.
 - ``static`` has the browser's code: plain ES modules, which ``bundle`` joins, and CSS.

@@ -1,8 +1,8 @@
 """``/console/live``: the WebSocket of a *page*, an open browser tab of the console.
 
 The page subscribes to *views* (JSON documents), under keys of its choice. It gets each view
-immediately, and again when it has changed. A heartbeat lets it notice a dead server without waiting
-for TCP.
+immediately, and again when it has changed and ``refresh_budget`` allows. A heartbeat lets it notice
+a dead server without waiting for TCP.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Coroutine, Hashable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 import structlog
@@ -19,6 +19,7 @@ from aiohttp import WSCloseCode, WSMsgType, web
 from oned.api.channels.http_access import Refusal
 from oned.api.services import Services
 from oned.background import Supervisor
+from oned.console.refresh_budget import RefreshBudget
 from oned.console.ticks import TICK_SECONDS
 from oned.console.viewer import LoggedOut, Viewer
 from oned.console.views import (
@@ -83,7 +84,7 @@ VIEWS_PER_PAGE = 8
 MESSAGE_BYTES = 16 * 1024
 
 REREAD_SECONDS = 15.0
-"""A view is read again at least this often, to catch changes that its stamp misses."""
+"""A view is read again this often if the budget allows, to catch changes that its stamp misses."""
 REST_FACTOR = 5
 """A view pauses for this multiple of the CPU time of its last read, if that exceeds a tick."""
 STALL_SECONDS = 10.0
@@ -102,6 +103,7 @@ class Pages:
         self._shared = shared
         most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_PAGE, 1)
         self._shares = Shares(most, PER_USER)
+        self.budget = RefreshBudget(services.sources.now)
         self._open: set[_Page] = set()
 
     def stop(self) -> None:
@@ -120,7 +122,7 @@ class Pages:
         )
         if not socket.can_prepare(request):
             raise Refusal(400, "This path needs a WebSocket. A proxy must pass on its handshake")
-        page = _Page(socket, viewer, self._shared)
+        page = _Page(socket, viewer, self._shared, self.budget)
         with suppress(ConnectionError), self._slot(page, viewer.payer):
             await socket.prepare(request)
             code, reason = await page.serve()
@@ -152,13 +154,25 @@ class Pages:
             self._open.remove(page)
 
 
+class _Idle(NamedTuple):
+    """The rights and stamp with which a view was last read, and the event that its task awaits."""
+
+    rights: Hashable
+    stamp: Hashable
+    is_due: asyncio.Event
+
+
 class _Page:
-    def __init__(self, socket: web.WebSocketResponse, viewer: Viewer, shared: Shared) -> None:
+    def __init__(
+        self, socket: web.WebSocketResponse, viewer: Viewer, shared: Shared, budget: RefreshBudget
+    ) -> None:
         self._socket = socket
         self._viewer = viewer
         self._shared = shared
         self._ended: asyncio.Future[tuple[int, str]] = asyncio.Future()
         self._views: set[tuple[str, Query]] = set()
+        self._budget = budget
+        self._idle: dict[View, _Idle] = {}
         self._tasks = Supervisor()
 
     def end(self, code: int, reason: str = "") -> None:
@@ -211,17 +225,17 @@ class _Page:
             await self._socket.send_frame(message, WSMsgType.TEXT)
 
     async def _send_heartbeats(self) -> None:
-        """Send a heartbeat every ``TICK_SECONDS``, until cancelled.
+        """Look for changed views and send a heartbeat every ``TICK_SECONDS``, until cancelled.
 
-        Each has the time, the zone's feature level, and whether this server is serving and has a
-        leader.
+        A heartbeat has the time, the zone's feature level, and whether this server is serving and
+        has a leader.
 
         Raises:
             LoggedOut: the login has ended.
         """
         services = self._viewer.services
         while True:
-            self._viewer.rights()  # raises once the login has ended
+            self._wake_changed_views(self._viewer.rights())
             status = services.database.status()
             is_led = status.role is Role.SOLO or status.leader_id != NO_SERVER
             beat = {"now": services.now(), "is_current": is_led and status.serving}
@@ -254,21 +268,42 @@ class _Page:
         if query.view not in VIEWS:
             raise msgspec.DecodeError
         view = VIEWS[query.view](viewer, self._shared, query)
-        seen: Hashable = None
         sent = b""
-        while True:
-            if (stamp := (viewer.rights(), viewer.every(REREAD_SECONDS), view.stamp())) != seen:
-                seen = stamp
+        try:
+            while True:
+                rights = viewer.rights()
+                stamp = viewer.every(REREAD_SECONDS), view.stamp()
                 work = viewer.work()
-                result, failure = await viewer.charged(_read(view), work)
-                if (message := msgspec.json.encode({"key": key} | result)) != sent:
+                message, failure = await viewer.charged(_encode(key, view), work)
+                if sent:  # Opening a page is not a refresh.
+                    self._budget.charge(view, viewer.uid, work.seconds)
+                if message != sent:
                     if failure:
                         viewer.note_refusal(query.view, query.id, failure)
                     await self._send(sent := message)
                 if (rest := REST_FACTOR * work.seconds) > TICK_SECONDS:
                     await asyncio.sleep(rest)
-                    continue
-            await self._shared.ticks.next()
+                self._idle[view] = idle = _Idle(rights, stamp, asyncio.Event())
+                await idle.is_due.wait()
+        finally:
+            self._idle.pop(view, None)
+            self._budget.remove(view)
+
+    def _wake_changed_views(self, rights: Hashable) -> None:
+        """Wake each idle view that has changed and is within the budget; all if ``rights`` have."""
+        period = self._viewer.every(REREAD_SECONDS)
+        for view, idle in list(self._idle.items()):
+            if rights != idle.rights or (
+                self._budget.allows(view) and (period, view.stamp()) != idle.stamp
+            ):
+                del self._idle[view]
+                idle.is_due.set()
+
+
+async def _encode(key: str, view: View) -> tuple[bytes, Failure | None]:
+    """Compute a view, and return its JSON message under ``key``, and the ``Failure`` or None."""
+    result, failure = await _read(view)
+    return msgspec.json.encode({"key": key} | result), failure
 
 
 async def _read(view: View) -> tuple[Json, Failure | None]:

@@ -166,6 +166,7 @@ class Console:
         result = await self._forms.submit(viewer, submit, request.protocol)
         with suppress(StorageError):
             await catch_up(self._api)  # The page will next show the changed object.
+        self._pages.budget.forgive(viewer.uid)
         return json_response(result)
 
     async def _act(self, request: web.BaseRequest) -> web.Response:
