@@ -53,6 +53,20 @@ def test_a_guest_with_ceph_and_file_disks(
     pool.delete(base, data)
 
 
+def test_a_saved_thin_disk_has_the_data_that_its_guest_never_wrote(
+    cloud: Cloud, zone: Servers, ceph: Ceph
+) -> None:
+    pool = Pool(cloud, ceph)
+    base = pool.image("base", "TYPE=DATABLOCK SIZE=16")
+    ceph.qemu_io(f"one/one-{base}", "write -P 7 12M 1M")
+    guest = Guest.boot(cloud, zone, vm_template(base), pool.system)
+    saved = pool.wait_until_ready(guest.change("disksaveas", 0, "saved", "", -1))
+    copy = pool.wait_until_ready(cloud.call("image.clone", saved, "copy", -1))
+    assert ceph.read_byte(f"one/one-{copy}", 12 << 20) == 7
+    guest.act("terminate-hard", State.DONE)
+    pool.delete(base, saved, copy)
+
+
 def test_the_clone_of_a_running_guest_has_disks_of_one_instant(
     cloud: Cloud, zone: Servers, ceph: Ceph
 ) -> None:

@@ -141,8 +141,13 @@ class Cluster:
             await self._rbd("snap", "rm", "--no-progress", snapshot)
 
     async def copy(self, source: str, image: str) -> None:
-        """Create an independent copy of an image or a snapshot."""
-        await self._rbd("copy", "--no-progress", source, image, seconds=None)
+        """Create an independent copy of an image or a snapshot.
+
+        ``rbd copy`` will not do: from a clone's snapshot, Ceph 16 silently leaves out the objects
+        that only the parent has.
+        """
+        await self.create(image, await self.size_mb(source))
+        await self.upload(self.qemu_name(source), "raw", image)
 
     async def upload(self, path: str, disk_format: str, image: str) -> None:
         """Write a file's content into an empty image."""
