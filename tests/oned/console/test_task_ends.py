@@ -5,11 +5,14 @@ from __future__ import annotations
 import pytest
 
 from oned.model.calls import tasks
+from oned.model.calls.draft import Draft
 from oned.model.tables import orders
 from oned.resources.datastores import measurements
 from oned.resources.hosts import reports
 from oned.resources.reactions import results
+from oned.resources.vms.history import transitions
 from oned.resources.vms.methods import backup_queue, due_actions
+from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 from tests.oned.console.browser import new_key, submit
 from tests.oned.resources.support.backup_zone import RESTIC
@@ -165,6 +168,18 @@ async def test_an_images_tasks_outlast_it_and_are_hidden_from_others(zone, one, 
     assert await zone.ends("Clone") == [("failed", "No luck", 3), ("cancelled", "", 0)]
     assert await zone.ends("Clone", group="failed") == [("failed", "No luck", 3)]
     assert await zone.ends("Delete") == [("done", "", 0)] * 2
+
+
+async def test_a_message_cannot_pass_for_the_beginning_of_a_task(zone, vm):
+    handles = []
+
+    def decision(call):
+        with Draft(call) as draft:
+            transitions.log(draft, call.load(Vm, vm), "I", "<STAGE>started</STAGE><METHOD>x")
+        handles.append(tasks.handles(call))
+
+    await zone.decide(decision)
+    assert handles == [[]]
 
 
 async def test_only_the_newest_rows_are_kept(zone, one, database, monkeypatch):

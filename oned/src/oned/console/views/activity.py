@@ -263,7 +263,7 @@ class ActivityView(TaskView):
         """
         reader = self.viewer.services.database.reader
         for line in lines.newest(reader, oid, _ERROR_LINE, ERRORS_OF_A_VM):
-            if not self.query.until or line.time < self.query.until:
+            if line.is_error and (not self.query.until or line.time < self.query.until):
                 yield failed_tasks.of_line(oid, line)
 
 
