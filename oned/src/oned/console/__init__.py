@@ -25,6 +25,5 @@ in the login cookie, and a *viewer* is a logged-in user's access to the API.
 - ``forms`` declares the forms; ``submits`` previews them, and submits each exactly once.
   ``form_requests`` bounds the work of repeated requests.
 - ``actions`` and ``outcomes`` serve pages of release 0.3 that stay open during an upgrade.
-- ``vm_keys`` describes the SSH keys of a VM or template.
 - ``static`` has the browser's code: plain ES modules, which ``bundle`` joins, and CSS.
 """

@@ -49,13 +49,13 @@ class Exposure:
         is_vm = isinstance(subject, Vm)
         devices = subject.spec if isinstance(subject, Vm) else subject.template
         nics: list[_Nic] = []
-        for nic in devices.vectors("NIC")[: attributes.NICS_MAX]:
-            if attributes.items("NIC", nic):
-                nics.append(nic if isinstance(subject, Vm) else self._resolved(subject, nic))
+        for given in devices.vectors("NIC")[: attributes.NICS_MAX]:
+            if attributes.items("NIC", given):
+                nics.append(given if isinstance(subject, Vm) else self._resolved(subject, given))
                 await pause()
         network_ids = [types.Integer().read(nic.get("NETWORK_ID", ""), -1) for nic in nics]
         labels = self._names.labels("vnet", network_ids)
-        rows = []
+        rows: list[Json] = []
         for nic, network_id in zip(nics, network_ids, strict=True):
             admits, is_open = await self._inbound(nic, is_vm=is_vm)
             label = labels.get(network_id) or nic.get("NETWORK") or "A network"

@@ -77,9 +77,9 @@ def notes(viewer: Viewer, staying: dict[int, str]) -> list[str]:
 
     The first ``_SHOWN`` VMs get an entry each. A last entry counts any others.
     """
-    names = Names(viewer)
+    labels = Names(viewer).labels("vm", sorted(staying)[:_SHOWN])
     sentences = [
-        f"{names.of('vm', oid) or 'A VM that you may not see'} cannot move."
+        f"{labels.get(oid) or 'A VM that you may not see'} cannot move."
         f" {wording.sentence(messages.plain(reason))}"
         for oid, reason in sorted(staying.items())[:_SHOWN]
     ]

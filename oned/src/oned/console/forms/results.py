@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TypeAlias
 
-from oned.console import vm_keys
 from oned.console.forms import dependencies, exposure
 from oned.console.forms.base import Form
+from oned.console.views import vm_keys
 from oned.console.views.base import Json
 from oned.model.access.permissions import Right
 from oned.model.calls import access

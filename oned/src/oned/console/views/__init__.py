@@ -7,7 +7,8 @@ in a list, and a list's *groups* are the states or types by which it can be filt
 
 - ``pools`` declares the lists, ``summaries`` builds their rows, and ``columns`` extracts their
   search and sort values.
-- ``vms``, ``vm_parts``, ``infrastructure``, ``objects`` and ``account`` show single objects.
+- ``vms``, ``vm_keys``, ``vm_parts``, ``infrastructure``, ``objects`` and ``account`` show single
+  objects.
 - ``overview`` is the start page, and ``zone`` shows the servers.
 - ``activity`` shows past events, and ``operations`` the work in progress.
 - ``availability`` shows which VMs would survive their host.

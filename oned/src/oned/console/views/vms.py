@@ -11,8 +11,8 @@ from collections.abc import Hashable, Iterator
 
 from lxml import etree
 
-from oned.console import messages, vm_keys
-from oned.console.views import summaries, vm_parts
+from oned.console import messages
+from oned.console.views import summaries, vm_keys, vm_parts
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.calls import access
 from oned.model.calls.call import Call

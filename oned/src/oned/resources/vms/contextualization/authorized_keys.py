@@ -165,7 +165,6 @@ def warn_of_inherited(draft: Draft, vm: Vm, *, stored: Template, merged: Templat
             )
 
 
-@CHOWNED.of(Vm)
 def warn_after_chown(draft: Draft, subject: PoolObject) -> None:
     """Add a warning to the reply if a VM or template has a new owner, and keeps foreign keys.
 
@@ -175,6 +174,9 @@ def warn_after_chown(draft: Draft, subject: PoolObject) -> None:
     if draft.call.view(type(subject), subject.oid).uid != subject.uid:
         noun = "VM" if isinstance(subject, Vm) else "template"
         warn_of_foreign(draft.call, subject, f"A transferred {noun} keeps")
+
+
+CHOWNED.of(Vm)(warn_after_chown)
 
 
 def _listed(lines: Collection[str]) -> str:
