@@ -31,6 +31,8 @@ _VMS_PER_SECOND = 10
 _BURST = 1000
 _RESERVE = _BURST // 2
 """The tokens that are kept for hosts whose own VMs have changed."""
+_OVERDUE_SECONDS = 600
+"""An older forecast may use the reserve too, so that busy hosts cannot starve the others."""
 
 _TABLES = (
     *("vm_pool", "host_pool", "cluster_pool", "datastore_pool", "network_pool", "vmgroup_pool"),
@@ -136,6 +138,7 @@ class Forecasts:
         vms = self._hosts[oid].vms
         return (
             self._tokens > _RESERVE
+            or self._filled_at - forecast.time > _OVERDUE_SECONDS
             or vms != forecast.host.vms
             or any(journal.of(Vm.KIND.table, vm) > forecast.last_change for vm in vms)
         )

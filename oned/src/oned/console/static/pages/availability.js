@@ -62,11 +62,16 @@ export const vmAvailability = (vm, outlook) =>
     outlook.reasons.length > 0 && h("div", obstacles(outlook, vm)),
     !outlook.group && h("p.muted", "Only a running VM is restarted, and only if its host can be fenced and another one has room."));
 
-/** The card on a host's page. @param {{id: number, fence_agent?: string, may_manage: boolean}} host @param {Totals} [totals] */
-export function hostAvailability(host, totals) {
+/**
+ * The card on a host's page.
+ * @param {{id: number, fence_agent?: string, may_manage: boolean}} host
+ * @param {Totals | undefined} totals
+ * @param {() => void} done Is called after the fence device has been changed.
+ */
+export function hostAvailability(host, totals, done) {
   if (host.fence_agent === undefined) return null; // A server of an older release does not say.
   const button = buttonFor(host);
-  const buttons = [button("Set fencing", "host-fencing", { style: "small" }), host.fence_agent && button("Remove fencing", "host-fencing-remove", { style: "small.risky" })];
+  const buttons = [button("Set fencing", "host-fencing", { style: "small", done }), host.fence_agent && button("Remove fencing", "host-fencing-remove", { style: "small.risky", done })];
   return availabilityCard(host.may_manage && buttons,
     facts({
       "Fence device": host.fence_agent || "None",

@@ -23,6 +23,12 @@ async function runCheck(page) {
   page.redraw();
 }
 
+/** Removes the result of a finished check, which a change of the host has outdated. @param {Page} page */
+export function forgetCheck(page) {
+  if (!page.has.check?.isRunning) page.has.check = undefined;
+  page.redraw();
+}
+
 /** @param {Page} page */
 export const checkButton = (page) =>
   h("button", { type: "button", "data-key": "check", "aria-disabled": page.has.check?.isRunning && "true", onclick: () => runCheck(page) }, "Check");

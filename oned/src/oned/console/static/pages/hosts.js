@@ -6,7 +6,7 @@ import { graphs, period } from "../graphs.js";
 import { badge, by, callout, command, facts, heading, inline, link, listCard, meter, named, paging, state } from "../widgets.js";
 import { hostAvailability, totalsQuery } from "./availability.js";
 import { addButton, buttonFor, deleteButton, listPage } from "./common.js";
-import { checkButton, checkResult } from "./host_check.js";
+import { checkButton, checkResult, forgetCheck } from "./host_check.js";
 import { vmColumns } from "./vms.js";
 
 const cpu = (it) => it.cpu > 0 && meter(it.cpu_booked, it.cpu, `${count(it.cpu_booked / 100)} of ${count(it.cpu / 100)} cores`);
@@ -48,7 +48,7 @@ export const host = {
         ID: main.id, Cluster: main.cluster, Hypervisor: [main.hypervisor, main.arch].filter(Boolean).join(" · "), Processor: main.modelname,
         "CPU booked": cpu(main), "Memory booked": memory(main), Disk: space(main.disk_free_mb, main.disk_mb),
       })),
-      hostAvailability(main, availability),
+      hostAvailability(main, availability, () => forgetCheck(page)),
       graphs(page, load),
       listCard(page, "Virtual machines", vms, columns, main.vms ? "None that you may see." : "No VMs are on this host."),
       vms?.total > 0 && !page.account.is_admin && main.vms > vms.total && h("p.muted", `It has ${count(main.vms - vms.total)} more that you may not see.`),

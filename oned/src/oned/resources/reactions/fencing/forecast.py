@@ -15,7 +15,7 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
 
-from oned.model import zones
+from oned.model import activation, zones
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
@@ -154,6 +154,8 @@ def _zone_obstacle(call: Call) -> str:
         policy.check_no_takeover(call)
     except Failure as failure:
         return failure.reason
+    if activation.phase(call.reader) is not activation.Phase.ACTIVE:
+        return "The zone is not active"
     return "The zone is disabled" if zones.is_disabled(call.reader, call.zone_id) else ""
 
 
