@@ -138,7 +138,7 @@ SYSTEM = (
             *_files("tests/oned/agent", "lvm_volumes captures"),
             *_files("tests/oned/api", "simple_http activation backup_over_http api_limits"),
             "tests/oned/api/test_rights_do_not_grow.py",
-            *_files("tests/oned/api", "audit_changes audit_replay"),
+            *_files("tests/oned/api", "audit_changes audit_replay disconnects"),
             "tests/oned/cli/test_onedb_command.py",
             *_files("tests/oned/console", "open_forms logins vm_tasks sign_on refused_sign_ons"),
             "tests/oned/console/test_guest_profiles.py",

@@ -1,4 +1,4 @@
-"""A form has one request in flight, waits for a slow server, and leaves a frozen one."""
+"""A form has one request in flight, and outlasts a slow server, a frozen one and an upload."""
 
 from __future__ import annotations
 
@@ -64,3 +64,19 @@ def test_a_form_opens_although_its_server_freezes(demo, visit):
         admin.sees("Hypervisor", "dialog")
     finally:
         demo.send(signal.SIGCONT, leader)
+
+
+def test_create_vm_keeps_its_answers_while_an_iso_is_uploaded(demo, visit, tmp_path):
+    (iso := tmp_path / "rescue.iso").write_bytes(bytes(4096))
+    admin = visit(demo.url, demo.session)
+    page = admin.page
+    admin.go("vms/new?iso=any", "Upload an ISO")
+    admin.answer("Name", "half-filled")
+    with page.expect_file_chooser() as chooser:
+        admin.button("Upload an ISO").click()
+    chooser.value.set_files(iso)
+    page.get_by_role("dialog").get_by_label("Datastore", exact=True).select_option("100")
+    admin.button("Upload").click()
+    chosen = page.get_by_label("ISO image", exact=True).locator("option:checked")
+    expect(chosen).to_contain_text("rescue")
+    expect(page.get_by_label("Name", exact=True)).to_have_value("half-filled")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Mapping
+from itertools import chain
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -97,15 +98,18 @@ def best_host(
         call, vm, offers, screening, keeps_memory=keeps_memory(call, vm), planned=planned
     )
     occupied = {home.hid, *(row.host_id for row in PLACEMENTS.find(call.reader, vm=vm.oid))}
-    others = [
+    ordered = screening.ordered(offers.ranking)
+    if busy:
+        ordered = sorted(ordered, key=lambda offer: offer.oid in busy)
+    others = (
         offer
-        for offer in screening.ordered(offers.ranking)
+        for offer in ordered
         if offer.oid not in occupied and offers.hosts[offer.oid].vm_mad == home.vm_mad
-    ]
-    if not others:
+    )
+    if (first := next(others, None)) is None:
         raise action_error(f"No other host with VM_MAD {home.vm_mad} is enabled")
     try:
-        return choose(request, sorted(others, key=lambda offer: offer.oid in busy), stores).host
+        return choose(request, chain([first], others), stores).host
     except NoPlacement as reason:
         raise action_error(str(reason)) from None
 

@@ -56,7 +56,7 @@ def check_target(
         raise action_error(
             "System datastore migration not supported by driver", attribute="DATASTORE_ID"
         )
-    if datastore.backend != call.load(Datastore, record.ds_id).backend:
+    if datastore.backend != call.view(Datastore, record.ds_id).backend:
         raise action_error(
             "Cannot migrate to a system datastore with a different driver", attribute="DATASTORE_ID"
         )
