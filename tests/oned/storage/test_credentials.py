@@ -42,7 +42,7 @@ WITHOUT_CREDENTIALS = """
     vm_accounting vm_backups backup_failures scheduled_actions backupjob_schedules guest_commands
     placements vmgroup_members object_references firewall_errors firewall_generations firewall_ports
     host_addresses host_bookings host_boots host_fences host_inventories host_leftovers
-    network_first_links object_tasks
+    network_first_links object_tasks image_variables image_tpms
     network_sweeps network_updates showback_imported showback_months volume_group_locks
     federation_app_jobs federation_app_progress federation_invitations federation_lost_writes
     federation_members federation_denials audit_records audit_senders data_migrations pool_control
@@ -139,7 +139,7 @@ def test_no_statement_in_the_life_of_a_vm_has_its_password(zone):
         zone.admin("vm.action", action, 0)
         zone.finish()
         assert not fsck.check(zone.stored)
-    assert {work["action"] for work in zone.works if reveals(work)} >= {"boot", "capture"}
+    assert {work["action"] for work in zone.works if reveals(work)} == {"boot"}
     assert not [statement for statement in zone.log if reveals(statement)]
 
 
