@@ -15,6 +15,7 @@ in the login cookie, and a *viewer* is a logged-in user's access to the API.
 - ``views`` computes the views from this server's tables.
 - ``selection`` keeps a filtered, sorted list current, with the help of ``changed_objects`` and of
   the search and sort values in ``cache``.
+- ``search`` interprets a list's search box, and ``vm_usage`` ranks VMs by CPU and memory use.
 - ``peers`` asks other servers for their local state; ``compat`` reaches older releases.
 - ``problems`` presents the problems of the zone and its objects.
 - ``forecasts`` caches which VMs would restart if their host failed.

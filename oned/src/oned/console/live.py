@@ -46,6 +46,7 @@ from oned.transactions.shares import Payer, Shares
 
 VIEWS: dict[str, type[View]] = {
     **dict.fromkeys(pools.POOLS, pools.ListView),
+    "vms": pools.VmListView,
     **dict.fromkeys(graphs.NAMES, graphs.GraphsView),
     "account": account.AccountView,
     "quotas": account.QuotasView,

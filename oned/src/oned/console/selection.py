@@ -176,16 +176,23 @@ class Selection:
 
         Only objects in ``group`` count, unless ``group`` is "".
         """
+        return list(islice(self.ordered(group), offset, offset + limit))
+
+    def ordered(self, *groups: str) -> Iterator[int]:
+        """Iterate in sort order over the IDs in these groups; "" stands for all groups."""
         in_order = reversed if self._is_reversed else iter
         ids: Iterator[int] = in_order(self._order)
-        if group:
-            is_wanted = bytes(name == group for name in self._pool.groups).ljust(256, b"\0")
+        if "" not in groups:
+            is_wanted = bytes(name in groups for name in self._pool.groups).ljust(256, b"\0")
             ids = compress(ids, in_order(self._groups.translate(is_wanted)))
-        return list(islice(ids, offset, offset + limit))
+        return ids
 
     async def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
         """Return and cache the rows for one page of ``group``, or of all groups if it is ""."""
-        wanted = self.ids(group, offset, limit)
+        return await self.rows(self.ids(group, offset, limit))
+
+    async def rows(self, wanted: list[int]) -> list[dict[str, Any]]:
+        """Return the rows of the visible objects with these IDs, and cache only those rows."""
         rows = {oid: self._rows[oid] for oid in wanted if oid in self._rows}
         self._rows = rows = rows | await self._read_rows([oid for oid in wanted if oid not in rows])
         return [rows[oid] for oid in wanted if oid in rows]

@@ -38,6 +38,8 @@ class Filled(Struct, forbid_unknown_fields=True):
     item: Id = -1
     values: dict[str, str] = {}
     seen: dict[str, str] = {}
+    ids: Annotated[tuple[Id, ...], Meta(max_length=100)] = ()
+    """Several objects to preview together, in place of ``id``."""
 
 
 class Submit(Filled, kw_only=True):
@@ -51,6 +53,7 @@ class Submit(Filled, kw_only=True):
     key: Annotated[str, Meta(pattern=rf"^{receipts.KEY}\Z")]
     attempt: Literal["first", "repeat", "inquiry"] = "first"
     level: int = 0
+    ids: Annotated[tuple[Id, ...], Meta(max_length=0)] = ()
 
 
 def _open(viewer: Viewer, filled: Filled) -> Form:
@@ -69,6 +72,8 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
     form = _open(viewer, filled)
     shown: Json = {"title": form.TITLE, "fields": [], "warning": "", "notes": [], "quotas": []}
     try:
+        if filled.ids:
+            return shown | await form.describe_several(filled.ids)
         await form.load()
         shown["fields"] = [
             field.describe() | {"is_stored": field.name in form.stored}

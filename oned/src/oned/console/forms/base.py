@@ -8,9 +8,9 @@ committing it.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import ClassVar, TypeAlias
+from typing import Any, ClassVar, TypeAlias
 
 from oned.console.forms.fields import Field, Refused, explain
 from oned.console.viewer import Viewer
@@ -135,6 +135,13 @@ class Form:
         The preview calls this only if the dry run, if there is one, did not refuse the call.
         """
         return []
+
+    async def describe_several(self, ids: Sequence[int]) -> dict[str, Any]:  # noqa: ARG002
+        """Return shared ``fields``, and ``previews`` by ID, for objects that affect each other.
+
+        By default, raise ``Refused``: a page previews most forms for one object at a time.
+        """
+        raise Refused("", "This form takes one object at a time")
 
     @cached_property
     def asked(self) -> dict[str, Field]:

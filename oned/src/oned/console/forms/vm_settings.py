@@ -6,12 +6,13 @@ without sending it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from oned.console.forms import dry_runs
+from oned.console.forms import dry_runs, migration_plans
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused
 from oned.console.forms.vm_base import VmForm, exclusions
+from oned.console.views.base import Json
 from oned.console.views.vms import placement
 from oned.model.calls import wording
 from oned.model.common import verbs
@@ -33,7 +34,7 @@ class Rename(VmForm):
 
 class Describe(VmForm):
     NAME = "vm-describe"
-    TITLE = "Edit description"
+    TITLE = "Edit description and labels"
 
     def fields(self) -> Iterator[Field]:
         """Ask for the VM's description and labels, prefilled with the current ones."""
@@ -121,12 +122,15 @@ class Migrate(VmForm):
     def warning(self) -> str:
         """Return a warning if a running guest will be paused, and otherwise ""."""
         is_paused = self._runs and not self.flag("LIVE")
-        return "The guest is paused until its memory and disks have moved." if is_paused else ""
+        return migration_plans.PAUSE_WARNING if is_paused else ""
 
     def call(self) -> ApiCall:
         return self._move(self.number("HOST_ID"), is_live=self.flag("LIVE"))
 
     def _move(self, host_id: int, *, is_live: bool) -> ApiCall:
         """Build the ``one.vm.migrate`` call to a host, with the capacity check enabled."""
-        checks_capacity = True
-        return ApiCall("one.vm.migrate", self.id, host_id, is_live, checks_capacity)
+        return migration_plans.migration(self.id, host_id, is_live=is_live)
+
+    async def describe_several(self, ids: Sequence[int]) -> Json:
+        """Return the fields for migrating all these VMs, and each one's target or refusal."""
+        return await migration_plans.describe(self.viewer, ids, self.typed)

@@ -74,6 +74,9 @@ export function valueOf(form, field) {
   return CONTROLS[field.control].read?.(elements) ?? elements[0].value;
 }
 
+/** The present values of some fields in a form element, by name. */
+export const valuesOf = (form, fields) => Object.fromEntries(fields.map((field) => [field.name, valueOf(form, field)]));
+
 /** A field's value in words. */
 function wording({ control, value, options, unit }) {
   if (control === "check") return value === "YES" ? "Yes" : "No";

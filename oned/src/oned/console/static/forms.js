@@ -2,7 +2,7 @@
 
 import { notice } from "./actions.js";
 import { live, request } from "./connection.js";
-import { drawConflict, drawField, valueOf } from "./controls.js";
+import { drawConflict, drawField, valuesOf } from "./controls.js";
 import { h, patch } from "./dom.js";
 import { MB, bytes, count } from "./format.js";
 import { CHECKING, SLOW_MS, isUnreachable, requestPreview, withWaitingDialog } from "./previews.js";
@@ -25,8 +25,8 @@ const INQUIRY_MS = 600000;
 const SEEN_LEVEL = 6;
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-const filled = ({ form, id, item, values = {}, seen }) => ({
-  form, id, item,
+const filled = ({ form, id, ids, item, values = {}, seen }) => ({
+  form, id, ids, item,
   values: Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)])),
   seen: live.level >= SEEN_LEVEL ? seen : undefined,
 });
@@ -112,7 +112,7 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
   let previewError = "";
   const isOpen = () => element.isConnected;
   const title = () => [shown.title, subject].filter(Boolean).join(": ");
-  const values = (fields) => Object.fromEntries(fields.map((it) => [it.name, valueOf(element, it)]));
+  const values = (fields) => valuesOf(element, fields);
   const isStale = ({ name, value }) => seen.has(name) && seen.get(name) !== value;
   const forget = (name) => [touched, seen].forEach((it) => it.delete(name));
   const controlOf = (name) => [...element.querySelectorAll("[name]")].find((it) => it.name === name);

@@ -30,7 +30,7 @@ const STATUSES = {
 };
 
 /** @param {Task} task */
-const isUnfinished = ({ status }) => status === "queued" || status === "running";
+export const isUnfinished = ({ status }) => status === "queued" || status === "running";
 
 /** @param {Task} task */
 export const toneAndWord = ({ status }) => STATUSES[status] ?? STATUSES.accepted;

@@ -91,17 +91,18 @@ export const by = (field, cell = (row) => row[field]) => Object.assign((row) => 
  */
 export function table(columns, rows, keyOf = (row) => row.id, { sort, choose, lead } = {}) {
   const entries = Object.entries(columns);
-  const head = ([title, { field }]) => {
+  const head = ([title, { field, startsDescending }]) => {
     if (!choose || !field) return h("th", { scope: "col" }, title);
     const reversed = field.startsWith("-") ? field.slice(1) : `-${field}`;
     const direction = sort === field ? "ascending" : sort === reversed && "descending";
-    const onclick = () => choose(sort === field ? reversed : field);
+    const [first, second] = startsDescending ? [reversed, field] : [field, reversed];
+    const onclick = () => choose(sort === first ? second : first);
     return h("th.sortable", { scope: "col", "aria-sort": direction }, h("button", { onclick }, title));
   };
   return h("table",
     h("thead", h("tr", lead && h("th.lead", { scope: "col" }, lead.head), entries.map(head))),
     h("tbody", rows.map((row) =>
-      h("tr", { "data-key": keyOf(row) },
+      h(row.hasLeft ? "tr.left" : "tr", { "data-key": keyOf(row) },
         lead && h("td.lead", lead.cell(row)),
         entries.map(([title, cell]) => h("td", { "data-label": title }, cell(row)))))));
 }
@@ -136,10 +137,11 @@ export function pager(page, total) {
 }
 
 /** A card with a page of a list that belongs to the page's object. */
-export const listCard = (page, title, data, columns, nothing, keyOf) =>
+export const listCard = (page, title, data, columns, nothing, keyOf, selection) =>
   data && card(title,
     part(page, data.total) && h("small.corner", part(page, data.total)),
-    data.total ? table(columns, data.rows, keyOf, serverOrder(page)) : h("p.muted", nothing),
+    data.total ? table(columns, selection?.rows ?? data.rows, keyOf, { ...serverOrder(page), lead: selection?.lead }) : h("p.muted", nothing),
+    selection?.bar,
     pager(page, data.total));
 
 /** A row of buttons, of which one is chosen. */
@@ -166,7 +168,7 @@ export const listQuery = (view, page) =>
 
 /**
  * A list with its search, filters and pages. `nothing` is shown if there is nothing at all.
- * `selection` has the table's `lead`, and a `bar` to show above it.
+ * `selection` has the table's `rows` and `lead`, and a `bar` to show below it.
  */
 export function list(page, data, { search, columns, nothing, selection }) {
   const { group = "", search: typed } = page.params;
@@ -178,9 +180,9 @@ export function list(page, data, { search, columns, nothing, selection }) {
   const filters = groups.length > 0 && choices("Filter", options, group, (name) => page.set({ group: name, offset: 0 }));
   const shown = data && part(page, data.total);
   const rows = data?.rows.length
-    ? table(columns, data.rows, undefined, { ...serverOrder(page), lead: selection?.lead })
+    ? table(columns, selection?.rows ?? data.rows, undefined, { ...serverOrder(page), lead: selection?.lead })
     : h("p.empty", !data ? "Loading…" : data.total ? "The list ends before this page." : "Nothing matches.");
   return h("div.card.flush", { "data-key": "list" },
     h("div.toolbar", searchBox(page, search), shown && h("small.shown", shown), filters),
-    selection?.bar, rows, data && pager(page, data.total));
+    rows, selection?.bar, data && pager(page, data.total));
 }

@@ -15,6 +15,7 @@ from itertools import islice
 from oned.console import tasks
 from oned.console.cache import Column
 from oned.console.names import Names, kinds
+from oned.console.search import parse_id
 from oned.console.selection import Selection
 from oned.console.task_states import TaskState
 from oned.console.views import columns, failed_tasks, task_progress
@@ -196,6 +197,8 @@ class ActivityView(TaskView):
             return [("vm", self.query.id)]
         if name := self.query.search.strip():
             subjects = [(noun, oid) for noun in kinds() for oid in await names.find(noun, name)]
+            if (wanted := parse_id(name)) is not None:
+                subjects += [(noun, wanted) for noun in kinds() if names.of(noun, wanted)]
             return subjects[:SOUGHT_MAX]
         return None
 

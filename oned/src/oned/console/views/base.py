@@ -17,6 +17,7 @@ from oned.console.forecasts import Forecasts
 from oned.console.peers import Survey
 from oned.console.ticks import Ticks
 from oned.console.viewer import Viewer
+from oned.console.vm_usage import VmUsage
 from oned.transactions.problem_index import ProblemIndex
 
 Json: TypeAlias = dict[str, Any]
@@ -58,6 +59,7 @@ class Shared:
     problems: ProblemIndex
     ticks: Ticks = field(default_factory=Ticks)
     forecasts: Forecasts = field(default_factory=Forecasts)
+    vm_usage: VmUsage = field(default_factory=VmUsage)
 
 
 class View:

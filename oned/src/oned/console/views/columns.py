@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from ipaddress import ip_address
 
-from oned.console import messages
+from oned.console import messages, search
 from oned.console.cache import Column
 from oned.console.selection import sort_key
 from oned.model.calls import wording
@@ -19,12 +19,14 @@ from oned.resources.vms.model import Vm
 
 _ADDRESSES = "IP|IP6|IP6_GLOBAL|IP6_ULA"
 _NAMES = "NAME|UNAME|GNAME|CLUSTER|MARKETPLACE"
-_SEARCHED = BodyPath(None, f"**/{_NAMES}|HOSTNAME|LABELS|MAC|{_ADDRESSES}")
+_SEARCHED = BodyPath(None, f"**/{_NAMES}|HOSTNAME|LABELS|MAC|EXTERNAL_IP|IP6_LINK|{_ADDRESSES}")
+_LABELS = BodyPath(None, "USER_TEMPLATE/LABELS")
 _OWN_NAMES = BodyPath(None, _NAMES)
 _STATE = BodyFields(Vm.KIND, "STATE", "LCM_STATE")
 _IMAGE_IDS = BodyPath(Vm.KIND, "TEMPLATE/DISK/IMAGE_ID")
 _GID = BodyPath(None, "GID")
 _GROUPS = BodyPath(None, "GROUPS/ID")
+_COLONS_IN_MAC = 5
 _STATES = {it.value: it for it in State}
 
 
@@ -53,7 +55,16 @@ def grouped(tag: str, groups: Mapping[int, str], other: str | None) -> Column:
 
 def searched(body: str) -> str:
     """Return the text that a search looks in: names, addresses and labels, in lower case."""
-    return "\n".join(_SEARCHED.texts(body)).lower()
+    texts = list(_SEARCHED.texts(body))
+    texts += [search.canonical_address(text) for text in texts if _may_be_ipv6(text)]
+    if _LABELS.may_be_in(body):
+        texts += map(search.mark_label, search.split_labels(_LABELS.text(body)))
+    return "\n".join(texts).lower()
+
+
+def _may_be_ipv6(text: str) -> bool:
+    """Return False for names, MACs and IPv4 addresses, far faster than parsing them would."""
+    return "::" in text or text.count(":") > _COLONS_IN_MAC
 
 
 def searched_head(body: str) -> str:

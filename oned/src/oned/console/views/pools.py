@@ -12,10 +12,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import cached_property
+from itertools import chain, filterfalse, islice
 from typing import Any
 
 from lxml import etree
 
+from oned.console import search, vm_usage
 from oned.console.cache import Column
 from oned.console.names import Names
 from oned.console.selection import Classifier, Pool, Selection
@@ -206,7 +208,20 @@ class ListView(View):
         """The user's objects in the queried list, filtered and sorted as the query asks."""
         pool = POOLS[self.query.view]
         filters = list(self._filters())
-        return Selection(self.viewer, self.shared.cache, pool, filters, self.query.sort)
+        return Selection(self.viewer, self.shared.cache, pool, filters, self._stored_sort())
+
+    def _stored_sort(self) -> str:
+        """Return the name of the order that the selection maintains; "" for the default."""
+        return self.query.sort
+
+    def _ordered_ids(self) -> Iterator[int]:
+        """Iterate over the IDs of all matches. In the default order, a searched ID comes first."""
+        query = self.query
+        ids = self._selection.ordered(query.group)
+        wanted = search.parse_id(query.search)
+        if wanted is None or query.sort:
+            return ids
+        return iter(sorted(ids, key=lambda oid: oid != wanted))
 
     def _filters(self) -> Iterator[tuple[Column, Classifier]]:
         """Yield a column and its predicate for each filter in the query, such as host or search."""
@@ -219,8 +234,8 @@ class ListView(View):
             yield columns.vm_images, lambda _oid, used: query.image in used
         if query.gid >= 0:
             yield columns.group_ids, lambda _oid, gids: query.gid in gids
-        if words := query.search.lower().split():
-            yield POOLS[query.view].text, _having(words)
+        if query.search.strip():
+            yield POOLS[query.view].text, search.predicate(query.search)
 
     def stamp(self) -> Hashable:
         """Return a value that changes with the list's objects, its joined tables, and clusters."""
@@ -232,7 +247,8 @@ class ListView(View):
         selection = self._selection
         await selection.refresh()
         counts = selection.counts()
-        rows = await selection.page(query.group, query.offset, query.limit)
+        ids = islice(self._ordered_ids(), query.offset, query.offset + query.limit)
+        rows = await selection.rows(list(ids))
         if query.view == "backups":
             Names(self.viewer).add(rows, vm="vm")
         return {
@@ -242,15 +258,40 @@ class ListView(View):
         }
 
 
-def _having(words: list[str]) -> Classifier:
-    """Return a search predicate: each word must equal an object's ID or occur in its text."""
-    wanted = [(word, int(word) if word.isdecimal() else -1) for word in words]
+class VmListView(ListView):
+    """A page of the list of VMs, with their CPU and memory use."""
 
-    def matches(oid: int, text: str) -> bool:
-        """Return True if each search word occurs in ``text`` or equals ``oid``."""
-        for word, number in wanted:  # noqa: SIM110 (all() takes three times as long)
-            if word not in text and oid != number:
-                return False
-        return True
+    _MEASURED = ("running", "busy")
+    """The groups whose use is shown. A VM's last sample remains for a while after it stops."""
 
-    return matches
+    def _stored_sort(self) -> str:
+        """Return the queried order, or "" if it is by use, which is not stored."""
+        return "" if self.query.sort.removeprefix("-") in vm_usage.FIGURES else self.query.sort
+
+    def _ordered_ids(self) -> Iterator[int]:
+        """Iterate over the IDs of all matches. In an order by use, unmeasured VMs come last."""
+        query = self.query
+        figure = query.sort.removeprefix("-")
+        if figure not in vm_usage.FIGURES:
+            return super()._ordered_ids()
+        groups = [group for group in self._MEASURED if query.group in ("", group)]
+        active = set(self._selection.ordered(*groups))
+        ranked = list(filter(active.__contains__, self.shared.vm_usage.ranking(figure)))
+        others = filterfalse(set(ranked).__contains__, super()._ordered_ids())
+        return chain(ranked if query.sort == figure else reversed(ranked), others)
+
+    def stamp(self) -> Hashable:
+        """Return a value that changes with the list, and whenever the figures are due again."""
+        return super().stamp(), self.viewer.every(vm_usage.PERIOD_SECONDS)
+
+    async def read(self) -> Json:
+        """Return one page of the list, with the use of each VM that is measured."""
+        viewer = self.viewer
+        usage = self.shared.vm_usage
+        usage.renew(viewer.every(vm_usage.PERIOD_SECONDS), viewer.services.observed.samples.vms)
+        page = await super().read()
+        rows = [
+            row | usage.figures(row["id"]) if row["group"] in self._MEASURED else row
+            for row in page["rows"]
+        ]
+        return page | {"rows": rows, "has_usage": True}

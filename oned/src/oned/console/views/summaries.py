@@ -12,7 +12,7 @@ from ipaddress import summarize_address_range
 
 from lxml import etree
 
-from oned.console import messages
+from oned.console import messages, search
 from oned.console.views.base import Json, identity, numbers, texts
 from oned.model.calls import wording
 from oned.model.tables.entry import Row
@@ -24,6 +24,7 @@ from oned.resources.markets.model import AppState, AppType
 from oned.resources.networks.drivers import OVS_FILTERING
 from oned.template import Vector, types
 
+_LABELS_MAX = 50
 _VM_GROUPS = {
     State.RUNNING: "running",
     State.UNKNOWN: "failed",
@@ -90,6 +91,7 @@ def vm_row(vm: etree._Element) -> Json:
         "state_label": wording.state(state.name),
         "group": VM_GROUP_OF_CODES[state.value],
         "addresses": [ip for nic in nics(vm) for ip in addresses(nic)],
+        "label_list": search.split_labels(vm.findtext("USER_TEMPLATE/LABELS", ""))[:_LABELS_MAX],
         "is_leaving": vm.findtext("RESCHED") == "1",
         "error_time": messages.time_of(stored_messages["error"]),
         **{name: messages.plain(text) for name, text in stored_messages.items()},

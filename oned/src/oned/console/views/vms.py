@@ -11,9 +11,10 @@ from collections.abc import Hashable, Iterator
 
 from lxml import etree
 
-from oned.console import messages
+from oned.console import audience, messages
 from oned.console.views import summaries, vm_keys, vm_parts
 from oned.console.views.base import Json, View, numbers, texts
+from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -88,6 +89,7 @@ class VmView(_OfVm):
         vm = call.load(Vm, oid)
         log = viewer.document("one.vm.log", oid)
         own = {name: f"USER_TEMPLATE/{name.upper()}" for name in ("description", "labels")}
+        may_share = call.may(access.needs(Right.MANAGE, vm, Vm.KIND, lock=False))
         bootable = vm_parts.boot_devices(vm)
         return summaries.vm_row(shown) | {
             **texts(shown, group_name="GNAME", lock="LOCK/LOCKED", **own),
@@ -95,6 +97,7 @@ class VmView(_OfVm):
             **texts(shown, context="TEMPLATE/CONTEXT/TARGET"),
             "actions": sorted(_offered(call, vm)),
             "keys": vm_keys.describe(call, vm),
+            "users": audience.describe(call, vm) if may_share else None,
             "vcpus": hardware.vcpus(vm),
             "boot_order": [bootable[device] for device in vm_parts.boot_order(viewer, vm)],
             "firmware": "BIOS" if hardware.firmware(vm) == "BIOS" else "UEFI",

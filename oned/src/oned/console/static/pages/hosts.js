@@ -3,6 +3,7 @@
 import { h } from "../dom.js";
 import { KB, MB, bytes, count, words } from "../format.js";
 import { graphs, period } from "../graphs.js";
+import { selectionOf } from "../selected.js";
 import { badge, by, callout, command, facts, heading, inline, link, listCard, meter, named, paging, state } from "../widgets.js";
 import { hostAvailability, totalsQuery } from "./availability.js";
 import { addButton, buttonFor, deleteButton, listPage } from "./common.js";
@@ -39,7 +40,7 @@ export const host = {
 
   render(page, { main, availability, load, vms }) {
     if (!main) return null;
-    const { Host, ...columns } = vmColumns(page);
+    const { Host, ...columns } = vmColumns(page, vms);
     return [
       heading(main.name, { parent: ["hosts", "Hosts"], beside: states(main) }, main.may_manage && buttons(page, main)),
       checkResult(page, main),
@@ -50,7 +51,7 @@ export const host = {
       })),
       hostAvailability(main, availability, () => forgetCheck(page)),
       graphs(page, load),
-      listCard(page, "Virtual machines", vms, columns, main.vms ? "None that you may see." : "No VMs are on this host."),
+      h("div.vm-list", { "data-key": "vms" }, listCard(page, "Virtual machines", vms, columns, main.vms ? "None that you may see." : "No VMs are on this host.", undefined, vms && selectionOf(page, vms.rows))),
       vms?.total > 0 && !page.account.is_admin && main.vms > vms.total && h("p.muted", `It has ${count(main.vms - vms.total)} more that you may not see.`),
     ];
   },

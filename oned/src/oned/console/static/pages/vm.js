@@ -6,12 +6,12 @@ import { formButton } from "../forms.js";
 import { graphs, period } from "../graphs.js";
 import { menu } from "../menu.js";
 import { drawKeys } from "../results.js";
-import { badge, callout, facts, heading, link, mono, muted, state } from "../widgets.js";
+import { callout, facts, heading, link, mono, muted, state } from "../widgets.js";
 import { outlookQuery, vmAvailability } from "./availability.js";
 import { changeOwnerButton, go } from "./common.js";
 import { progress } from "./operations.js";
 import { POWER_LABELS, powerMenu } from "./power.js";
-import { hostOf } from "./vms.js";
+import { hostOf, labelLinks } from "./vms.js";
 
 const MAIN_ACTIONS = { release: "Release", resume: "Start", retry: "Retry", poweroff: "Power off", reboot: "Reboot", migrate: "Migrate" };
 const MORE_ACTIONS = { hold: "Hold" };
@@ -48,10 +48,10 @@ export function vmHeading(page, vm, open) {
     return h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label, number > 0 && [" ", h("span.count", count(number))]);
   };
   const copies = [vmButton(vm, "Clone", "clone", { done: opens("vms") }), vmButton(vm, "Save as template", "save", { done: opens("templates") })];
-  const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description", "describe"), vm.state !== "DONE" && changeOwnerButton("vm", vm), !vm.lock && vmButton(vm, "Lock", "lock")];
+  const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description and labels", "describe"), vm.state !== "DONE" && changeOwnerButton("vm", vm), !vm.lock && vmButton(vm, "Lock", "lock")];
   return [
     heading(vm.name, { parent: ["vms", "Virtual machines"], beside: state(vm) },
-      buttons(MAIN_ACTIONS), powerMenu(vm, page.account.power_actions), menu("More", copies, edits, buttons(MORE_ACTIONS))),
+      buttons(MAIN_ACTIONS), vm.users && vmButton(vm, "Share", "share"), powerMenu(vm, page.account.power_actions), menu("More", copies, edits, buttons(MORE_ACTIONS))),
     h("nav.tabs", { "aria-label": "This VM" },
       tab("", "Overview"), tab("/hardware", "Hardware"), tab("/snapshots", "Snapshots", vm.snapshots.length), tab("/backups", "Backups", vm.backups),
       tab("/schedule", "Schedule", vm.schedule.filter((it) => it.is_pending).length), tab("/activity", "Activity"), tab("/screen", "Screen")),
@@ -104,7 +104,8 @@ function summary(page, it) {
       Storage: hardware(it.disks.length ? `${plural(it.disks.length, "disk")} · ${bytes(space * MB)}` : "None"),
       Created: moment(it.created),
       Addresses: it.addresses.length ? it.addresses.map((address) => h("div", mono(address))) : it.nics.length ? muted("None") : hardware("No network"),
-      Labels: labels.length > 0 && h("div.buttons", labels.map((label) => badge("plain", label))),
+      Labels: labelLinks(labels),
+      "Shared with": it.users?.length > 0 && it.users.map((text) => h("div.text", text)),
     }));
 }
 

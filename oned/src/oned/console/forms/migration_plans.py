@@ -1,0 +1,153 @@
+"""Plans the migration of several VMs: each one's target host, or the reason why it cannot move.
+
+Each VM uses up CPU and memory for those after it. Nothing is stored: the page then submits the
+form ``vm-migrate`` for each VM, with the planned values.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping, Sequence
+
+from oned.console import messages
+from oned.console.forms import dry_runs
+from oned.console.forms.base import ApiCall
+from oned.console.forms.fields import Field, Option, Refused
+from oned.console.viewer import Viewer
+from oned.console.views.base import Json
+from oned.model.access.permissions import Right
+from oned.model.calls import access, wording
+from oned.model.calls.failures import Failure, action_error
+from oned.model.vm_states import State
+from oned.resources.datastores.model import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.vms import lifecycle
+from oned.resources.vms.capacity import demand
+from oned.resources.vms.lifecycle import engine
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import choice, demands, rescheduling
+from oned.resources.vms.scheduler.offers import Offers, stored_ids
+from oned.resources.vms.scheduler.screening import Screening, requirements
+from oned.template import types
+from oned.transactions.fair_scheduling import pause
+
+PAUSE_WARNING = "The guest is paused until its memory and disks have moved."
+
+
+def migration(oid: int, host_id: int, *, is_live: bool) -> ApiCall:
+    """Build the ``one.vm.migrate`` call for a VM, with the capacity check enabled."""
+    checks_capacity = True
+    return ApiCall("one.vm.migrate", oid, host_id, is_live, checks_capacity)
+
+
+async def describe(viewer: Viewer, ids: Sequence[int], typed: Mapping[str, str]) -> Json:
+    """Return the dialog's ``fields``, and ``previews`` by VM ID for the answers in ``typed``.
+
+    Raises ``Refused`` if an answer is invalid.
+    """
+    offers = await _load_offers(viewer)
+    hosts = sorted(offers.hosts.values(), key=lambda host: host.name)
+    options = [Option("", "Chosen by the scheduler")]
+    options += [Option(str(host.oid), host.name) for host in hosts]
+    fields = (
+        Field("HOST_ID", "Host", types.Integer(0), options=options),
+        Field("LIVE", "Live, while the guests keep running", types.BOOLEAN, "YES"),
+    )
+    target, live = (field.read(typed.get(field.name, field.default)) for field in fields)
+    planner = _Planner(viewer, offers, int(target) if target else None, is_live=live != "NO")
+    previews = {}
+    for oid in dict.fromkeys(ids):
+        try:
+            previews[str(oid)] = await planner.add(oid)
+        except Failure as failure:
+            viewer.note_refusal("vm-migrate", oid, failure)
+            reason = wording.sentence(messages.plain(failure.reason))
+            previews[str(oid)] = {"refusal": {"text": reason}}
+        await pause()
+    return {"fields": [field.describe() for field in fields], "previews": previews}
+
+
+async def _load_offers(viewer: Viewer) -> Offers:
+    """Return the system datastores, and the enabled hosts to which the user may migrate VMs."""
+    call = viewer.call()
+    offers = Offers()
+    for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
+        offers.put_datastore(store.oid, store)
+    for oid in stored_ids(call, Host.KIND):
+        host = Host.load(call.reader, oid)
+        if host and call.may(access.needs(Right.MANAGE, host, Host.KIND)):
+            offers.put_host(oid, host)
+        await pause()
+    return offers
+
+
+class _Planner:
+    """Assigns VMs to the host ``target``, or to the scheduler's choice if that is None."""
+
+    def __init__(
+        self, viewer: Viewer, offers: Offers, target: int | None, *, is_live: bool
+    ) -> None:
+        self._viewer = viewer
+        self._call = viewer.call()
+        self._offers = offers
+        self._target = target
+        self._is_live = is_live
+        self._screenings: dict[Hashable, Screening] = {}
+        self._planned: dict[int, int] = {}
+
+    async def add(self, oid: int) -> Json:
+        """Reserve room for a VM, and return its ``notes``, ``warning`` and ``values`` to submit.
+
+        Raises ``Failure`` if the VM cannot move, or the user may not see or migrate it.
+        """
+        call = self._call
+        call.load_authorized(Vm, oid, Right.USE, lock=False)
+        vm = call.load_authorized(Vm, oid, lifecycle.right(call, "migrate"))
+        if not vm.lifecycle_state.is_on_host:
+            raise engine.wrong_state("migrate", vm)
+        host_id = self._choose_host(vm, await self._screen(vm))
+        is_running = vm.lifecycle_state.without_backup is State.RUNNING
+        move = migration(oid, host_id, is_live=is_running and self._is_live)
+        verdict = await dry_runs.decide(self._viewer, move)
+        if verdict.failure:
+            raise verdict.failure
+        self._offers.ranking.book(host_id, demand.capacity(vm))
+        self._planned[oid] = host_id
+        values = {"HOST_ID": str(host_id)}
+        if is_running:
+            values["LIVE"] = types.BOOLEAN.format(self._is_live)
+        route = f"From {vm.current_history.hostname} to {self._offers.hosts[host_id].name}."
+        return {
+            "notes": [route, *map(wording.sentence, verdict.warnings)],
+            "warning": PAUSE_WARNING if is_running and not self._is_live else "",
+            "values": values,
+        }
+
+    async def _screen(self, vm: Vm) -> Screening:
+        """Evaluate a VM's placement requirements for all hosts, or return the cached result."""
+        key = tuple(requirements(vm).items())
+        if key not in self._screenings:
+            screening = Screening(self._call, vm, self._offers)
+            for _ in screening.slices:
+                await pause()
+            self._screenings[key] = screening
+        return self._screenings[key]
+
+    def _choose_host(self, vm: Vm, screening: Screening) -> int:
+        """Return the ID of the VM's next host, or raise ``Failure`` if there is no suitable one."""
+        call = self._call
+        offers = self._offers
+        if self._target is None:
+            return rescheduling.best_host(call, vm, offers, screening, planned=self._planned)
+        if self._target == vm.current_history.hid:
+            raise action_error("It is already on this host")
+        offer = next((offer for offer in offers.ranking if offer.oid == self._target), None)
+        if offer is None:
+            raise Refused("HOST_ID", "The chosen host is not available")
+        keeps_memory = rescheduling.keeps_memory(call, vm)
+        request = demands.build_request(
+            call, vm, offers, screening, keeps_memory=keeps_memory, planned=self._planned
+        )
+        try:
+            return choice.examine(request, offer, [demands.own_datastore(call, vm)]).host
+        except choice.NoPlacement as reason:
+            raise action_error(f"The host cannot take it. {reason}") from None
