@@ -46,7 +46,7 @@ _WARM_UP_SECONDS = 20
 
 VARIANTS = (
     "vms?search=one-19",
-    *(f"vms?sort={it}" for it in ("name", "-memory_mb", "host", "address", "state")),
+    *(f"vms?sort={it}" for it in ("name", "-memory_mb", "-cpu_used", "host", "address", "state")),
     "networks/0?sort=-holder",
     "vms/new?template=0",
 )

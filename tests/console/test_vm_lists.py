@@ -20,19 +20,22 @@ def check(user, name):
 
 
 def test_the_busiest_vms_are_found_on_a_follower_and_migrated(demo, visit):
-    more = "LABELS=prod NIC=[NETWORK_ID=0]"
-    vms = {f"shop-{number}": demo.run_vm(f"shop-{number}", more=more) for number in range(6)}
+    vms = {}
+    for number, cpu in enumerate((0.4, 2, 0.8, 3, 1, 0.6)):
+        text = f"NAME=shop-{number} CPU={cpu} VCPU=4 MEMORY=512 LABELS=prod NIC=[NETWORK_ID=0]"
+        vms[f"shop-{number}"] = demo.call("vm.allocate", text, False)
     admin = visit(demo.url_of(demo.followers()[0]), demo.session)
     page = admin.page
     dialog = page.get_by_role("dialog")
     admin.go("vms?search=shop", "shop-5")
     loads = page.locator("td[data-label='CPU use'] small")
-    expect(loads).to_have_count(6, timeout=120_000)
+    expect(loads.filter(has_not_text="0.00")).to_have_count(6, timeout=120_000)
     admin.button("CPU use").click()
     expect(page.locator("th[aria-sort=descending]")).to_have_text("CPU use")
     expect(page.locator("main")).to_have_attribute("aria-busy", "false")
     cores = [float(text.split()[0]) for text in loads.all_inner_texts()]
     assert cores == sorted(cores, reverse=True)
+    assert cores[0] > cores[-1]
     page.set_viewport_size({"width": 390, "height": 800})
     expect(page.locator("tbody tr").nth(3)).to_be_in_viewport(ratio=1)
     check(admin, "busiest")

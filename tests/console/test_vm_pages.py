@@ -93,7 +93,7 @@ def test_a_vm_is_operated_by_keyboard_alone(demo, visit):
     admin.sees("asked to shut down", "dialog")
     keys.press("Escape")
     expect(admin.button("Power off")).to_be_focused()
-    for key in (*["Tab"] * 4, *["ArrowDown"] * 3, "Enter"):  # More, Rename
+    for key in (*["Tab"] * 5, *["ArrowDown"] * 3, "Enter"):  # More, Rename
         keys.press(key)
     expect(admin.page.get_by_label("Name", exact=True)).to_be_focused()
     keys.press("End")

@@ -11,6 +11,7 @@ from collections.abc import Hashable
 from oned.config.kinds import HA_POLICY
 from oned.console import messages
 from oned.console.forecasts import Forecast, group_of, zone_version
+from oned.console.search import parse_id
 from oned.console.views.base import Json, Paced
 from oned.model.access.permissions import Right
 from oned.model.calls import wording
@@ -138,13 +139,16 @@ class AvailabilityView(AvailabilityCountsView):
         version = zone_version(self.viewer)
         forecasts = await self._forecasts()
         search = query.search.strip().lower()
+        wanted_id = parse_id(search)
         groups: dict[str, list[tuple[int, Forecast]]] = {name: [] for name in _GROUPS}
         for forecast in forecasts:
             takes_all = search in forecast.host.name.lower()
             for oid, outlook in forecast.outlooks.items():
-                if takes_all or search in outlook.name.lower() or search.lstrip("#") == str(oid):
+                if takes_all or search in outlook.name.lower() or oid == wanted_id:
                     groups[group_of(outlook)].append((oid, forecast))
         matching = [vm for name in _GROUPS if query.group in ("", name) for vm in groups[name]]
+        if wanted_id is not None:
+            matching.sort(key=lambda vm: vm[0] != wanted_id)
         return {
             "counts": {name: len(vms) for name, vms in groups.items()},
             "total": len(matching),
