@@ -188,7 +188,7 @@ class ActivityView(TaskView):
         return rows
 
     async def _subjects(self, names: Names) -> list[tuple[str, int]] | None:
-        """Return the type and ID of the queried VM, or of the objects named like the search term.
+        """Return the type and ID of the queried VM, or of objects with the searched name or ID.
 
         A search returns at most ``SOUGHT_MAX`` visible objects. Returns None if the query has
         neither.

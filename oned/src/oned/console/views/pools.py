@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import cached_property
-from itertools import chain, filterfalse, islice
+from itertools import filterfalse, islice
 from typing import Any
 
 from lxml import etree
@@ -273,12 +273,16 @@ class VmListView(ListView):
         query = self.query
         figure = query.sort.removeprefix("-")
         if figure not in vm_usage.FIGURES:
-            return super()._ordered_ids()
+            yield from super()._ordered_ids()
+            return
         groups = [group for group in self._MEASURED if query.group in ("", group)]
         active = set(self._selection.ordered(*groups))
-        ranked = list(filter(active.__contains__, self.shared.vm_usage.ranking(figure)))
-        others = filterfalse(set(ranked).__contains__, super()._ordered_ids())
-        return chain(ranked if query.sort == figure else reversed(ranked), others)
+        ranking = self.shared.vm_usage.ranking(figure)
+        # Lazily, since the first page of a long list needs only the end of the ranking.
+        yield from filter(
+            active.__contains__, ranking if query.sort == figure else reversed(ranking)
+        )
+        yield from filterfalse(active.intersection(ranking).__contains__, super()._ordered_ids())
 
     def stamp(self) -> Hashable:
         """Return a value that changes with the list, and whenever the figures are due again."""
