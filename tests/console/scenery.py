@@ -75,11 +75,13 @@ def build(demo: Demo, site: marketsite.Site) -> dict[str, int]:
     ):
         settle(lambda: "<LCM_STATE>3<" not in call("vm.info", vm))
         call(f"vm.{method}", vm, *arguments)
+    members = f"DATASTORE_ID={vault} BACKUP_VMS={vm - 1} SCHED_ACTION=[TIME=+86400]"
+    job = call("backupjob.allocate", f"NAME=nightly {members}")
     call("vmpool.calculateshowback", -1, -1, -1, -1)
     return {
         **{"vms": vm, "templates": template, "images": image, "backup": image + 2, "apps": 0},  # noqa: PIE800
         **{"datastores": 100, "networks": network, "secgroups": group, "hosts": 0},  # noqa: PIE800
-        **{"users": uid, "groups": gid},  # noqa: PIE800
+        **{"users": uid, "groups": gid, "backupjobs": job},  # noqa: PIE800
     }
 
 

@@ -39,6 +39,9 @@ async def objects(one):
     text += " SCHED_ACTION=[ACTION=reboot, TIME=+90000]"
     await one("template.allocate", text)
     await one("vm.allocate", text, True)
+    await one("datastore.allocate", "NAME=vault TYPE=BACKUP_DS DS_MAD=dummy", -1)
+    member = await one("vm.allocate", "NAME=member CPU=1 MEMORY=64", True)
+    await one("backupjob.allocate", f"NAME=job DATASTORE_ID=100 BACKUP_VMS={member}")
 
 
 @pytest.mark.timeout(900)

@@ -45,6 +45,9 @@ async def objects(one, database):
     text = "NAME=a CPU=1 MEMORY=64 DISK=[TYPE=fs, SIZE=1] NIC=[NETWORK_ID=0] CONTEXT=[A=b]"
     await one("template.allocate", text)
     await one("vm.allocate", text, True)
+    await one("datastore.allocate", "NAME=vault TYPE=BACKUP_DS DS_MAD=dummy", -1)
+    member = await one("vm.allocate", "NAME=member CPU=1 MEMORY=64", True)
+    await one("backupjob.allocate", f"NAME=job DATASTORE_ID=100 BACKUP_VMS={member}")
     await one("template.chown", await one("template.allocate", "NAME=hers"), 2, 1)
     add_image(database, 0, "os")
 

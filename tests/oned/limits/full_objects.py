@@ -291,7 +291,7 @@ def documents(zone):
     common(zone, "document", document)
 
 
-@covers("backupjob")
+@covers("backupjob", "backupjobs backupjob backup-coverage")
 def backup_jobs(zone):
     vms = [zone("vm.allocate", CAPACITY, True) for _ in range(8)] + [*range(8, 1024)]
     text = f'NAME=j DATASTORE_ID=102 BACKUP_VMS="{",".join(map(str, vms))}"'
@@ -305,6 +305,8 @@ def backup_jobs(zone):
         *[(it,) for it in ("backup", "cancel", "retry")],
     ):
         zone(f"backupjob.{method}", job, *arguments)
+    for name in ("backupjobs", "backupjob", "backup-coverage"):
+        zone.view(name, id=job)
     common(zone, "backupjob", job)
 
 

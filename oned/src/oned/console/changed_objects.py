@@ -19,7 +19,7 @@ from oned.transactions.feed import Feed
 KEPT = 4096
 """How many changed objects are kept per table. A view that missed more rereads its list."""
 
-_NOUNS = "vm host datastore image network template secgroup marketplaceapp user group"
+_NOUNS = "vm host datastore image network template secgroup marketplaceapp user group backupjob"
 _POOLS = tuple(f"{noun}_pool" for noun in _NOUNS.split())
 _PARTS_OF_VMS = {OPERATIONS.name: 1, series.LOG.table: series.key(1, 0)}
 """Tables whose rows count as a change of their VM, each with the divisor that gives its ID."""

@@ -20,6 +20,7 @@ from oned.transactions.fair_scheduling import pause
 NAMESAKES_MAX = 10
 """The most objects of one type that a search for a name returns, the newest first."""
 _STEP = 2000
+_SUMMARIZED = 10
 
 
 @cache
@@ -124,6 +125,13 @@ class Names:
             visible.update(int(oid or 0) for (oid,) in self._call.reader.rows(sql, parameters))
             await pause()
         return visible
+
+    async def summary(self, noun: str, ids: Iterable[int]) -> str:
+        """Name the visible objects among ``ids``, as in "a, b and 3 more"; "" if there are none."""
+        visible = sorted(await self.visible(noun, list(ids)))
+        labels = ", ".join(self.labels(noun, visible[:_SUMMARIZED]).values())
+        more = len(visible) - _SUMMARIZED
+        return f"{labels} and {more:,} more" if more > 0 else labels
 
     def _condition(self, noun: str) -> access.Condition:
         """Return the cached SQL condition that selects the user's visible objects of a type."""

@@ -27,6 +27,7 @@ _PAGES = {
     "datastore": "datastores",
     "image": "images",
     "vnet": "networks",
+    "backupjob": "backupjobs",
 }
 _FILTERS = {
     problems.HOST_DOWN: "?group=error",
@@ -98,11 +99,9 @@ async def of_objects(
         labels = names.labels(first.noun, (entry.oid for entry in visible_entries[:NAMED]))
         for entry in visible_entries[:NAMED]:
             name = labels.get(entry.oid) or f"#{entry.oid}"
-            items.append(
-                _item(entry, f"{page}/{entry.oid}", name)
-                if page
-                else _item(entry, "", f"The backup job {name}")
-            )
+            if first.noun == "backupjob":
+                name = f"The backup job {name}"
+            items.append(_item(entry, f"{page}/{entry.oid}", name))
         if (more := len(visible_entries) - NAMED) > 0:
             rest = first._replace(text=f"{'have' if more > 1 else 'has'} this problem", cause="")
             items.append(_item(rest, page + _FILTERS.get(first.problem, ""), f"{more:,} more"))

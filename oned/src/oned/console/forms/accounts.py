@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from oned.api.logins.authenticator import TooManyGuesses
+from oned.console.forms import user_schedules
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of
@@ -173,6 +174,10 @@ class DisableUser(EnableUser):
         " jobs stop, and so do the backups and other actions that they have scheduled, on any VM."
     )
 
+    async def forecast(self, _call: ApiCall) -> list[str]:
+        """Return notes that name the schedules that would stop."""
+        return await user_schedules.describe(self.viewer, self.id)
+
 
 class DeleteUser(Form):
     NAME = "user-delete"
@@ -196,6 +201,10 @@ class DeleteUser(Form):
 
     def call(self) -> ApiCall:
         return ApiCall("one.user.delete", self.id)
+
+    async def forecast(self, _call: ApiCall) -> list[str]:
+        """Return notes that name the schedules that would stop."""
+        return await user_schedules.describe(self.viewer, self.id)
 
 
 class NewGroup(Form):

@@ -78,10 +78,11 @@ _DELETING = {
     "secgroup": "This deletes the security group and its rules for good.",
     "host": "This removes the host from the zone. The machine itself is not changed.",
     "datastore": "This removes the datastore from the zone. Its storage is not changed.",
+    "backupjob": "This deletes the job, so its VMs are no longer backed up. Their backups stay.",
     "group": "This deletes the group for good.",
 }
 
 for _noun, _warning in _DELETING.items():
     type("Delete", (_Delete,), {"NAME": f"{_noun}-delete", "NOUN": _noun, "WARNING": _warning})
-for _noun in ("image", "template", "vn", "secgroup"):
+for _noun in ("image", "template", "vn", "secgroup", "backupjob"):
     type("Rename", (_Rename,), {"NAME": f"{_noun}-rename", "NOUN": _noun})

@@ -139,7 +139,7 @@ class _ChangeOwner(_NewOwner):
 
 
 for _resource in handover.RESOURCES:
-    if (_noun := _resource.noun) in ("vm", "image", "template", "vn", "secgroup"):
+    if (_noun := _resource.noun) in ("vm", "image", "template", "vn", "secgroup", "backupjob"):
         type("ChangeOwner", (_ChangeOwner,), {"NAME": f"{_noun}-owner", "RESOURCE": _resource})
 
 

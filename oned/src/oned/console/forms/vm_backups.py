@@ -7,7 +7,7 @@ is a restore point.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from functools import cached_property
 
@@ -17,6 +17,7 @@ from oned.console.forms.vm_base import VmForm, as_vector, backup_datastore, disk
 from oned.model.access.permissions import Right
 from oned.model.common import verbs
 from oned.resources.images import Image
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.attributes import schedules
 from oned.resources.vms.attributes.backups import SCHEMA
 from oned.resources.vms.backups import pauses, settings
@@ -36,7 +37,13 @@ class BackUp(VmForm):
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
-        """Ask for the datastore, and whether to restart an existing incremental chain."""
+        """Ask for the datastore, and whether to restart an existing incremental chain.
+
+        Raises ``Refused`` if the VM is in a backup job.
+        """
+        job = self.viewer.call().peek(BackupJob, self.vm.backups.job)
+        if job and self.id in job.vms:
+            raise Refused("", "This VM is in a backup job. Choose Run now on the job's page")
         yield backup_datastore(self.viewer, self.vm.backups.config.get("LAST_DATASTORE_ID", ""))
         if self.vm.backups.chain >= 0:
             yield Field("RESET", "Begin a new chain with a full backup", types.BOOLEAN, "NO")
@@ -70,6 +77,33 @@ class BackUp(VmForm):
         return ApiCall("one.vm.schedadd", self.id, as_vector(schedules.NAME, action))
 
 
+def setting_fields(config: Mapping[str, str]) -> Iterator[Field]:
+    """Yield the fields for the backup settings of a VM or job, prefilled from ``config``."""
+
+    def field(name: str, label: str, default: str, hint: str = "", **labels: str) -> Field:
+        """Build the field for a BACKUP_CONFIG item, prefilled with its value or ``default``.
+
+        ``labels`` gives the display text of its choices.
+        """
+        kind = declared(SCHEMA, name)
+        words = kind.words if isinstance(kind, types.Choice) else ()
+        options = [Option(it, labels.get(it, it)) for it in words] or None
+        present = kind.canonical(config.get(name, "")) or default
+        return Field(name, label, kind, present, hint, is_required=True, options=options)
+
+    yield field("MODE", "Mode", "FULL", FULL="Full", INCREMENT="Incremental")
+    yield field("KEEP_LAST", "Backups to keep", "0", "Older ones are deleted. 0 keeps all.")
+    yield field(
+        "FS_FREEZE",
+        "While the disks are read",
+        "NONE",
+        NONE="The guest keeps writing",
+        AGENT="Its agent freezes the file systems",
+        SUSPEND="The guest is paused",
+    )
+    yield field("BACKUP_VOLATILE", "Include volatile disks", "NO")
+
+
 class ChangeSettings(VmForm):
     NAME = "vm-backup-settings"
     TITLE = "Change backup settings"
@@ -77,29 +111,12 @@ class ChangeSettings(VmForm):
 
     def fields(self) -> Iterator[Field]:
         """Ask for the backup mode, retention, freezing, and whether to include volatile disks."""
+        return setting_fields(self.vm.backups.config)
 
-        def field(name: str, label: str, default: str, hint: str = "", **labels: str) -> Field:
-            """Build the field for a BACKUP_CONFIG item, prefilled with its value or ``default``.
-
-            ``labels`` gives the display text of its choices.
-            """
-            kind = declared(SCHEMA, name)
-            words = kind.words if isinstance(kind, types.Choice) else ()
-            options = [Option(it, labels.get(it, it)) for it in words] or None
-            present = kind.canonical(self.vm.backups.config.get(name, "")) or default
-            return Field(name, label, kind, present, hint, is_required=True, options=options)
-
-        yield field("MODE", "Mode", "FULL", FULL="Full", INCREMENT="Incremental")
-        yield field("KEEP_LAST", "Backups to keep", "0", "Older ones are deleted. 0 keeps all.")
-        yield field(
-            "FS_FREEZE",
-            "While the disks are read",
-            "NONE",
-            NONE="The guest keeps writing",
-            AGENT="Its agent freezes the file systems",
-            SUSPEND="The guest is paused",
-        )
-        yield field("BACKUP_VOLATILE", "Include volatile disks", "NO")
+    def notes(self) -> list[str]:
+        """Return a note if the VM is in a backup job."""
+        in_job = self.vm.backups.job >= 0
+        return ["The VM's backup job replaces these settings when it runs."] if in_job else []
 
     def call(self) -> ApiCall:
         """Build the call that merges the changed settings into the VM's BACKUP_CONFIG."""

@@ -3,11 +3,12 @@
 import { activity, vmActivity } from "./pages/activity.js";
 import { app, apps } from "./pages/apps.js";
 import { availability } from "./pages/availability.js";
+import { backupCoverage, backupJob, backupJobs, backups } from "./pages/backups.js";
 import { cost } from "./pages/cost.js";
 import { create } from "./pages/create.js";
 import { datastore, datastores } from "./pages/datastores.js";
 import { host, hosts } from "./pages/hosts.js";
-import { backups, image, images } from "./pages/images.js";
+import { image, images } from "./pages/images.js";
 import { network, networks } from "./pages/networks.js";
 import { operations } from "./pages/operations.js";
 import { overview } from "./pages/overview.js";
@@ -34,7 +35,8 @@ export const PAGES = {
   "vms/:/hardware": vmHardware, "vms/:/snapshots": vmSnapshots, "vms/:/backups": vmBackups, "vms/:/schedule": vmSchedule,
   templates, "templates/:": template,
   operations,
-  images, backups, "images/:": image,
+  images, "images/:": image,
+  backups, "backups/vms": backupCoverage, backupjobs: backupJobs, "backupjobs/:": backupJob,
   apps, "apps/:": app,
   datastores, "datastores/:": datastore,
   networks, "networks/:": network,

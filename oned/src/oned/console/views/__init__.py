@@ -12,5 +12,6 @@ in a list, and a list's *groups* are the states or types by which it can be filt
 - ``overview`` is the start page, and ``zone`` shows the servers.
 - ``activity`` shows past events, and ``operations`` the work in progress.
 - ``availability`` shows which VMs would survive their host.
+- ``backups`` shows backup jobs, and which VMs have no recent backup.
 - ``graphs`` shows monitoring data, and ``cost`` the monthly bills.
 """

@@ -16,6 +16,7 @@ from oned.console.names import Names
 from oned.console.selection import sort_key
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
+from oned.console.views.backups import JOB_TABLES, visible_job
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
 from oned.model.calls.failures import Failure, wrong_parameter
@@ -196,9 +197,9 @@ class BackupsView(View):
     """A page of a VM's backups, newest first, and how the next one is taken."""
 
     def stamp(self) -> Hashable:
-        """Return a value that changes with the VM, any image, or any backup in progress."""
+        """Return a value that changes with the VM, any image, job or backup in progress."""
         own = self.shared.journal.of(Vm.KIND.table, self.query.id)
-        return own, self.viewer.versions(Image.KIND.table, BACKUPS.name)
+        return own, self.viewer.versions(Image.KIND.table, BACKUPS.name, *JOB_TABLES)
 
     async def read(self) -> Json:
         """Return a sorted page of the VM's backups, its backup settings, and any running backup.
@@ -237,6 +238,7 @@ class BackupsView(View):
             "keep_last": config.keep_last,
             "job": config.job,
             "job_name": Names(self.viewer).of("backupjob", config.job),
+            "visible_job": visible_job(call, config.job),
             "saved": [disk["TARGET"] for disk in saved],
             "left_out": [disk["TARGET"] for disk in settings.eligible(vm) if disk not in saved],
         }

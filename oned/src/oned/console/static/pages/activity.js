@@ -6,7 +6,7 @@ import { taskResult } from "../tasks.js";
 import { PAGE_ROWS, card, choices, empty, heading, link, muted, named, searchBox, table } from "../widgets.js";
 import { vmHeading, vmViews } from "./vm.js";
 
-const PATHS = { vm: "vms", template: "templates", image: "images", marketapp: "apps", datastore: "datastores", vnet: "networks", secgroup: "secgroups", host: "hosts", user: "users", group: "groups" };
+const PATHS = { vm: "vms", template: "templates", image: "images", marketapp: "apps", datastore: "datastores", vnet: "networks", secgroup: "secgroups", host: "hosts", user: "users", group: "groups", backupjob: "backupjobs" };
 const WAYS = { api: "API", console: "Console", onegate: "From the guest", schedule: "On a schedule", backupjob: "Backup job" };
 const FILTERS = [["", "All"], ["changes", "Changes"], ["failed", "Failed"], ["refused", "Refused"]];
 

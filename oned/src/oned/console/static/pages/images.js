@@ -1,4 +1,4 @@
-// The lists of images and of backups, and the page of one of either.
+// The list of images, and the page of an image or a backup.
 
 import { h } from "../dom.js";
 import { MB, bytes, count, moment, plural, words } from "../format.js";
@@ -34,8 +34,6 @@ export const images = listPage("images", {
   buttons: () => [addButton("Add empty image", "image-create", "images", ""), addButton("Download from a URL", "image-download", "images", ""), h("button.primary", { onclick: () => uploadImage() }, "Upload image")],
   advice: ["Upload a disk or an ISO, or take one from the ", link("apps", "marketplace"), "."],
 });
-
-export const backups = listPage("backups", { title: "Backups", columns: backupColumns, advice: ["Open one of the ", link("vms", "virtual machines"), ", and choose Back up in its Backups tab."] });
 
 export const image = {
   views: (page) => ({

@@ -2,6 +2,7 @@
 
 import { h } from "../dom.js";
 import { MB, bytes, moment, plural } from "../format.js";
+import { nextBackup, nightlyButton } from "../nightly.js";
 import { badge, by, callout, facts, link, mono, muted, named, pager, paging, serverOrder, state, table, wholeTable } from "../widgets.js";
 import { actionLabel, panel, vmButton, vmHeading, vmViews } from "./vm.js";
 
@@ -55,28 +56,31 @@ export const vmBackups = {
       Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, subject: `${main.name} to ${moment(it.time)}`, label: `Restore the backup of ${moment(it.time)}` })),
     };
     const scheduled = main.schedule.filter((it) => it.action === "backup");
+    const times = scheduled.filter((action) => action.is_pending).map((action) => action.time);
+    const settings = backups.visible_job ?? backups; // Each run of a job applies its own.
+    const nightly = backups.job < 0 && main.state !== "DONE" && nightlyButton(page, [main.id], { subject: main.name });
     const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
     const refused = scheduled.findLast((it) => it.message && (it.is_pending || it.done > Math.max(0, ...backups.rows.map((row) => row.time ?? 0))));
     return [
       vmHeading(page, main, open),
       (backups.under_way || isDue) && callout("info", backups.under_way === "running" ? "A backup is being taken" : "A backup waits for its turn"),
       refused && callout("bad", "A scheduled backup was refused", h("p.text", refused.message)),
-      panel("Backups", vmButton(main, "Back up", "backup", { style: "small.primary" }),
+      panel("Backups", [nightly, vmButton(main, "Back up", "backup", { style: "small.primary" })],
         backups.total ? table(columns, backups.rows, undefined, serverOrder(page)) : h("p.muted", "None yet. A backup copies the disks to another datastore, and outlives the VM."),
         pager(page, backups.total)),
       panel("Settings", vmButton(main, "Change settings", "backup-settings", small), facts({
-        Mode: backups.is_incremental ? "Incremental" : "Full",
-        Kept: backups.keep_last ? `The last ${backups.keep_last}` : "All",
+        Mode: settings.is_incremental ? "Incremental" : "Full",
+        Kept: settings.keep_last ? `The last ${settings.keep_last}` : "All",
         Disks: backups.saved.join(", ") || "None",
         "Left out": backups.left_out.length > 0 && badge("warn", backups.left_out.join(", ")),
         "Backup job": backups.job >= 0 && (backups.job_name ?? "One that is not shared with you"),
-        Next: link(`vms/${main.id}/schedule`, scheduled.filter((it) => it.is_pending).map((it) => moment(it.time))[0] ?? "Not scheduled"),
+        Next: nextBackup({ ...backups, id: main.id, next_own: times.length ? Math.min(...times) : 0 }),
       })),
     ];
   },
 };
 
-function repeats({ period, days, end_type, end_value }) {
+export function repeats({ period, days, end_type, end_value }) {
   if (period === ONCE) return "Once";
   const numbers = [...new Set(days.split(",").map(Number))];
   let text = `On day ${numbers.join(", ")} of each ${period === MONTHLY ? "month" : "year"} (UTC)`;

@@ -1,0 +1,36 @@
+// What the lists and pages of VMs show of backup jobs.
+
+import { toUtc } from "./daytime.js";
+import { moment, plural } from "./format.js";
+import { formButton } from "./forms.js";
+import { link, muted, named } from "./widgets.js";
+
+/**
+ * @typedef {{live: {level: number}}} Page
+ * @typedef {{id: number, job: number, visible_job?: {name: string, next_run: number | null} | null, next_own?: number}} Plan
+ */
+
+/** Below this zone level, a server may lack the views and forms of backup jobs. */
+const JOBS_LEVEL = 7;
+
+/** @param {Page} page */
+export const hasJobs = (page) => page.live.level >= JOBS_LEVEL;
+
+/** The proposed answer for a new schedule: at night where the user is. */
+export const atNight = () => ({ TIME: toUtc("02:00") });
+
+/** @param {{id: number}} job */
+export function openJob({ id }) {
+  location.hash = `#/backupjobs/${id}`;
+}
+
+/** The button that puts VMs into a new or existing job. @param {Page} page @param {number[]} ids */
+export const nightlyButton = (page, ids, { style = "small", subject = plural(ids.length, "VM") } = {}) =>
+  hasJobs(page) && formButton("Back up nightly", { form: "backupjob-add-vms", values: { BACKUP_VMS: ids.join(","), ...atNight() } }, { style, subject, done: openJob });
+
+/** Says when a VM is backed up next: by its job if it has one, or else by its own schedule. @param {Plan} vm */
+export function nextBackup({ id, job, visible_job, next_own }) {
+  if (job < 0) return link(`vms/${id}/schedule`, next_own ? moment(next_own) : "Not scheduled");
+  if (!visible_job) return muted("When its backup job runs");
+  return named(link(`backupjobs/${job}`, visible_job.next_run ? moment(visible_job.next_run) : "Its job is not scheduled"), `${visible_job.name} · #${job}`);
+}

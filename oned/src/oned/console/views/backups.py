@@ -1,0 +1,246 @@
+"""Console views of backup jobs, and of how old each VM's last backup is.
+
+A *run* of a job backs up each of its VMs once. A *row* is the dict for one line of a table, and its
+*group* is the state by which the table can be filtered.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from functools import cached_property
+
+from oned.console import backup_facts, messages
+from oned.console.backup_facts import VmFacts
+from oned.console.names import Names
+from oned.console.selection import BATCH, Pool, Selection
+from oned.console.views import columns
+from oned.console.views.base import Json, Paced, View, identity
+from oned.console.views.pools import POOLS
+from oned.model.access import rules
+from oned.model.access.permissions import Right
+from oned.model.calls import access, wording
+from oned.model.calls.call import Call
+from oned.model.common.lists import ALL, FROM_START, TO_END
+from oned.resources.settings.backup_settings import Backups
+from oned.resources.vm_sets.backupjobs.attributes import DATASTORE_ID
+from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vms.attributes.schedules import BACKUP
+from oned.resources.vms.backups.rows import FAILURES
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
+from oned.transactions.fair_scheduling import pause
+
+JOB_TABLES = (BackupJob.KIND.table, JOB_SCHEDULES.name)
+
+_JOBS = Pool(
+    BackupJob.KIND,
+    ("one.backupjobpool.info", ALL, FROM_START, TO_END),
+    groups=("all",),
+    group_of=lambda _body: "all",
+    row=identity,
+    text=columns.searched_head,
+)
+_AGES = ("missing", "outdated", "unknown", "recent")
+"""The groups of VMs by their last backup, the most urgent first."""
+
+
+def visible_job(call: Call, oid: int) -> Json | None:
+    """Return the row of a backup job, or None if it does not exist or the user may not see it."""
+    job = BackupJob.load(call.reader, oid) if oid >= 0 else None
+    if job and call.may(access.needs(Right.USE, job, job.KIND, lock=False)):
+        return _job_row(call, job)
+    return None
+
+
+def _job_row(call: Call, job: BackupJob) -> Json:
+    """Return a job's settings, the result of its last run, and the time of its next."""
+    settings = Backups(job.settings)
+    return {
+        "id": job.oid,
+        "name": job.name,
+        "owner": job.uname,
+        "datastore": DATASTORE_ID.read(job.template.get("DATASTORE_ID"), -1),
+        "keep_last": settings.keep_last,
+        "is_incremental": settings.is_incremental,
+        "vms": len(job.vms),
+        "done": len(job.updated_vms),
+        "failed": len(job.error_vms),
+        "is_running": job.is_running,
+        "last_run": job.last_backup_time,
+        "seconds": job.last_backup_duration,
+        "next_run": backup_facts.next_run(call, job),
+    }
+
+
+def _last_failure(call: Call, vm: int) -> str:
+    """Return why a VM's last backup failed, or "" if it did not. Checks no permissions."""
+    failure = FAILURES.get(call.reader, vm) if call.has(FAILURES.level) else None
+    return wording.sentence(messages.plain(failure.message)) if failure else ""
+
+
+def _matches(search: str, oid: int, text: str) -> bool:
+    """Return whether each word of ``search`` is the object's ID or occurs in ``text``."""
+    words = search.lower().split()
+    return all(word in text.lower() or word.removeprefix("#") == str(oid) for word in words)
+
+
+class JobsView(View):
+    """The backup jobs that the user may see."""
+
+    @cached_property
+    def _jobs(self) -> Selection:
+        """The visible jobs that match the search."""
+        search = self.query.search
+        return Selection(
+            self.viewer,
+            self.shared.cache,
+            _JOBS,
+            [(columns.searched_head, lambda oid, text: _matches(search, oid, text))],
+        )
+
+    def stamp(self) -> Hashable:
+        """Return a value that changes with any job or its schedule."""
+        return self.viewer.versions(*JOB_TABLES)
+
+    async def read(self) -> Json:
+        """Return one page of the jobs that match the search, and their number."""
+        await self._jobs.refresh()
+        rows = []
+        for oid in self._jobs.ids("", self.query.offset, self.query.limit):
+            if row := visible_job(self.viewer.call(), oid):
+                rows.append(row)
+            await pause()
+        Names(self.viewer).add(rows, datastore="datastore")
+        counts = self._jobs.counts()
+        return {"rows": rows, "counts": counts, "total": counts["all"]}
+
+
+class JobView(View):
+    """The backup job ``query.id``."""
+
+    def stamp(self) -> Hashable:
+        """Return a value that changes with the job, or with any job's schedule."""
+        changed = self.shared.journal.of(BackupJob.KIND.table, self.query.id)
+        return changed, self.viewer.versions(JOB_SCHEDULES.name)
+
+    async def read(self) -> Json:
+        """Return the job with its schedules, and a page of its VMs, the failed ones first."""
+        call = self.viewer.call()
+        call.require(BackupJob.KIND.level, "A backup job")
+        query = self.query
+        job = call.load_authorized(BackupJob, query.id, Right.USE, lock=False)
+        names = Names(self.viewer)
+        statuses = (
+            dict.fromkeys(job.updated_vms, "done")
+            | dict.fromkeys(job.outdated_vms, "waiting")
+            | dict.fromkeys(job.backing_up_vms, "running")
+            | dict.fromkeys(job.error_vms, "failed")
+        )
+        ids = sorted(job.vms, key=lambda oid: oid not in job.error_vms)
+        rows = []
+        for oid in ids[query.offset : query.offset + query.limit]:
+            name = names.of("vm", oid)
+            cause = _last_failure(call, oid) if name and oid in job.error_vms else ""
+            rows.append({"id": oid, "name": name, "status": statuses.get(oid), "cause": cause})
+        summary = _job_row(call, job)
+        names.add([summary], datastore="datastore")
+        fields = ("id", "time", "period", "days", "end_type", "end_value")
+        return summary | {
+            "members": {"rows": rows, "total": len(ids)},
+            "schedules": [
+                {field: getattr(action, field) for field in fields}
+                | {"message": messages.plain(action.message)}
+                for action in backup_facts.pending_schedules(call, job)
+            ],
+            "error": messages.plain(job.template.get("ERROR")) if job.error_vms else "",
+            "may_manage": call.may(access.needs(Right.MANAGE, job, job.KIND, lock=False)),
+        }
+
+
+class CoverageView(Paced):
+    """The user's VMs by the age of their last restorable backup.
+
+    A backup is recent for ``query.seconds``. Only changed VMs and images are read again.
+    """
+
+    SECONDS = 5
+
+    @cached_property
+    def _vms(self) -> Selection:
+        """The visible VMs that are not terminated."""
+        return Selection(self.viewer, self.shared.cache, POOLS["vms"])
+
+    @cached_property
+    def _backups(self) -> Selection:
+        """The visible backup images."""
+        return Selection(self.viewer, self.shared.cache, POOLS["backups"])
+
+    def changes(self) -> Hashable:
+        """Return a value that changes with any VM, image or backup job."""
+        return self.viewer.versions(Vm.KIND.table, "image_pool", *JOB_TABLES)
+
+    async def read(self) -> Json:
+        """Return a page of the matching VMs, the most urgent first, and the count of each group."""
+        query = self.query
+        vms = await self._read_vms()
+        await self._backups.refresh()
+        times = await self._backups.values(backup_facts.restore_point)
+        recent_since = self.viewer.services.now() - query.seconds
+        groups: dict[str, list[tuple[int, int, str]]] = {name: [] for name in _AGES}
+        for position, (oid, vm) in enumerate(vms.items()):
+            if not query.search or _matches(query.search, oid, f"{vm.name}\n{vm.owner}"):
+                last, group = _last_backup(vm, times, recent_since)
+                groups[group].append((last, oid, group))
+            if position % BATCH == 0:
+                await pause()
+        matching = [
+            entry for name in _AGES if query.group in ("", name) for entry in sorted(groups[name])
+        ]
+        jobs: dict[int, Json | None] = {}
+        rows = []
+        for last, oid, group in matching[query.offset : query.offset + query.limit]:
+            call = self.viewer.call()
+            vm = vms[oid]
+            if vm.job not in jobs:
+                jobs[vm.job] = visible_job(call, vm.job)
+            rows.append(_vm_row(call, oid, vm, jobs[vm.job]) | {"last": last, "group": group})
+            await pause()
+        counts = {name: len(entries) for name, entries in groups.items()}
+        return {"rows": rows, "counts": counts, "total": len(matching)}
+
+    async def _read_vms(self) -> dict[int, VmFacts]:
+        """Return the facts of all visible VMs by ID, from the server's cache where possible."""
+        await self._vms.refresh()
+        ids = self._vms.ids("", 0, sum(self._vms.counts().values()))
+        snapshot = self.viewer.versions(rules.TABLE)
+        cached = self.shared.cache.column(Vm.KIND.table, backup_facts.of_vm, snapshot)
+        return await backup_facts.of_vms(self.viewer, ids, cached)
+
+
+def _last_backup(vm: VmFacts, times: dict[int, int], recent_since: int) -> tuple[int, str]:
+    """Return the time of a VM's last visible backup, or 0, and the VM's group in ``_AGES``.
+
+    ``times`` has the restore point of each visible backup. The group is "unknown" if none is
+    recent, and the VM's newest backup is hidden from the user.
+    """
+    last = max((times.get(image, 0) for image in vm.images), default=0)
+    if last and last >= recent_since:
+        return last, "recent"
+    if vm.images and max(vm.images) not in times:
+        return last, "unknown"
+    return last, "outdated" if last else "missing"
+
+
+def _vm_row(call: Call, oid: int, vm: VmFacts, job: Json | None) -> Json:
+    """Return a VM's names, last failure and next backup. ``job`` is the row of its visible job."""
+    actions = SCHEDULES.find(call.reader, vm=oid) if call.has(SCHEDULES.level) else []
+    times = [action.time for action in actions if action.action == BACKUP and action.is_pending]
+    return {
+        "id": oid,
+        "name": vm.name,
+        "owner": vm.owner,
+        "cause": _last_failure(call, oid),
+        "job": vm.job,
+        "visible_job": job,
+        "next_own": min(times, default=None),
+    }
