@@ -11,6 +11,7 @@ handler validates it, first in a *dry run* that commits nothing. Before the subm
 - ``common``, ``owners`` and ``sharing`` have forms for several kinds of objects.
 - ``dependencies``, ``flushes`` and ``subnets`` support the forms for sharing, hosts and networks.
 - ``migration_plans`` previews the migration of several VMs.
+- ``user_schedules`` names the schedules that stop with an account.
 - ``availability`` has the forms for fence devices and restart policies.
 - The ``vm_*`` modules are about VMs, and each other module has the forms for the objects in its
   name.

@@ -1,5 +1,6 @@
 // Draws the fields of a form as the server describes them, and reads their values.
 
+import { daytime } from "./daytime.js";
 import { h } from "./dom.js";
 
 const UNITS = ["B", "KB", "MB", "GB", "TB"];
@@ -32,6 +33,7 @@ const CONTROLS = {
     draw: (field, common) => h("input", { ...common, type: "datetime-local", value: field.value && localTime(Number(field.value)) }),
     read: ([it]) => it.value && String(Math.floor(new Date(it.value) / 1000)),
   },
+  daytime,
   check: {
     draw: (field, common) => h("input", { ...common, type: "checkbox", checked: field.value === "YES" }),
     read: ([it]) => (it.checked ? "YES" : "NO"),

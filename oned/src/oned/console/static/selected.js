@@ -3,6 +3,7 @@
 import { actOn } from "./bulk_dialog.js";
 import { h } from "./dom.js";
 import { count, plural } from "./format.js";
+import { nightlyButton } from "./nightly.js";
 import { steadyRows } from "./steady_rows.js";
 
 /** Fewer than the receipts that the zone keeps for a user, so that each action can be repeated safely. */
@@ -43,6 +44,7 @@ export function selectionOf(page, current) {
       h("small", "The rows keep their order while you select.", rows.some((vm) => vm.hasLeft) && " Those in italics have left this page."),
       h("div.buttons",
         ACTIONS.filter(({ needs }) => !needs || page.account[needs]).map((action) => h(`button.small.${action.style ?? ""}`, { onclick: () => act(action) }, action.label)),
+        nightlyButton(page, [...chosen.keys()]),
         h("button.small", { onclick: () => choose([...chosen.keys()].map((id) => ({ id })), false) }, "Clear selection"))),
   };
 }

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Hashable
 from functools import cached_property
 
-from oned.console import backup_facts, messages
+from oned.console import backup_facts, messages, search
 from oned.console.backup_facts import VmFacts
 from oned.console.names import Names
 from oned.console.selection import BATCH, Pool, Selection
@@ -78,25 +78,14 @@ def _last_failure(call: Call, vm: int) -> str:
     return wording.sentence(messages.plain(failure.message)) if failure else ""
 
 
-def _matches(search: str, oid: int, text: str) -> bool:
-    """Return whether each word of ``search`` is the object's ID or occurs in ``text``."""
-    words = search.lower().split()
-    return all(word in text.lower() or word.removeprefix("#") == str(oid) for word in words)
-
-
 class JobsView(View):
     """The backup jobs that the user may see."""
 
     @cached_property
     def _jobs(self) -> Selection:
         """The visible jobs that match the search."""
-        search = self.query.search
-        return Selection(
-            self.viewer,
-            self.shared.cache,
-            _JOBS,
-            [(columns.searched_head, lambda oid, text: _matches(search, oid, text))],
-        )
+        filters = [(_JOBS.text, search.predicate(self.query.search))]
+        return Selection(self.viewer, self.shared.cache, _JOBS, filters)
 
     def stamp(self) -> Hashable:
         """Return a value that changes with any job or its schedule."""
@@ -167,8 +156,10 @@ class CoverageView(Paced):
 
     @cached_property
     def _vms(self) -> Selection:
-        """The visible VMs that are not terminated."""
-        return Selection(self.viewer, self.shared.cache, POOLS["vms"])
+        """The visible VMs that are not terminated, and match the search."""
+        pool = POOLS["vms"]
+        filters = [(pool.text, search.predicate(self.query.search))] if self.query.search else []
+        return Selection(self.viewer, self.shared.cache, pool, filters)
 
     @cached_property
     def _backups(self) -> Selection:
@@ -188,9 +179,8 @@ class CoverageView(Paced):
         recent_since = self.viewer.services.now() - query.seconds
         groups: dict[str, list[tuple[int, int, str]]] = {name: [] for name in _AGES}
         for position, (oid, vm) in enumerate(vms.items()):
-            if not query.search or _matches(query.search, oid, f"{vm.name}\n{vm.owner}"):
-                last, group = _last_backup(vm, times, recent_since)
-                groups[group].append((last, oid, group))
+            last, group = _last_backup(vm, times, recent_since)
+            groups[group].append((last, oid, group))
             if position % BATCH == 0:
                 await pause()
         matching = [
@@ -209,9 +199,9 @@ class CoverageView(Paced):
         return {"rows": rows, "counts": counts, "total": len(matching)}
 
     async def _read_vms(self) -> dict[int, VmFacts]:
-        """Return the facts of all visible VMs by ID, from the server's cache where possible."""
+        """Return the facts of the matching VMs by ID, from the server's cache where possible."""
         await self._vms.refresh()
-        ids = self._vms.ids("", 0, sum(self._vms.counts().values()))
+        ids = self._vms.ordered("")
         snapshot = self.viewer.versions(rules.TABLE)
         cached = self.shared.cache.column(Vm.KIND.table, backup_facts.of_vm, snapshot)
         return await backup_facts.of_vms(self.viewer, ids, cached)

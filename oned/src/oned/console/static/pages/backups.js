@@ -178,10 +178,10 @@ export const backupCoverage = {
       h("p.muted", "VMs without a recent backup come first. A finished backup counts as recent for:"),
       choices("A backup is recent for", Object.entries(PERIODS), chosenHours(page), (/** @type {string} */ hours) => page.set({ hours, offset: 0 })),
       list(page, main, {
-        search: "Search name, ID or owner",
+        search: "Search name, ID, label or owner",
         columns: coverageColumns(page),
         selection: main && selectionOf(page, main.rows),
-        nothing: empty("vms", "No virtual machines yet"),
+        nothing: empty("vms", "No virtual machines yet", h("p", link("vms/new", "Create the first one"))),
       }),
     ],
   ],
