@@ -144,6 +144,7 @@ SYSTEM = (
             "tests/oned/console/test_guest_profiles.py",
             "tests/oned/console/test_task_ends.py",
             "tests/oned/console/test_results.py",
+            "tests/oned/console/test_vm_lists.py",
             "tests/oned/console/test_backup_jobs.py",
             *_files("tests/oned/controller", "host_probe many_hosts"),
             *_files("tests/oned/federation", "faults shared_marketplaces recovery rejoining"),

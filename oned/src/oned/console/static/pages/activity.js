@@ -65,7 +65,7 @@ export const activity = {
   render: (page, { main }) => [
     heading("Activity", { detail: page.account.is_admin ? "Who did what, and how it ended." : "What you did, who did what to your objects, and how it ended." }),
     listing(page, main, {
-      search: searchBox(page, "Full name of a user or object"),
+      search: searchBox(page, "Full name or ID of a user or object"),
       nothing: empty("activity", "Nothing has happened yet", h("p", link("vms/new", "Create a VM"), ", and it appears here.")),
     }),
   ],
