@@ -101,6 +101,7 @@ def test_a_cloud_of_6_10_answers_as_recorded_after_each_network_is_updated(impor
                     if old.get(key) != new.get(key) and f"{key} = {new.get(key)}" not in notes
                 ]
     assert differences == []
+    assert "NICs, but a new VM has 8 at most" in str(zone.findings("note"))
 
 
 @pytest.mark.parametrize("is_earlier_import", [False, True])

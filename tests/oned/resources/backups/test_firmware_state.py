@@ -150,6 +150,12 @@ def test_the_state_goes_back_with_a_whole_backup_of_the_boot_disk(
     assert ("variables_kind" in work, "tpm_of" in work) == (is_restored, is_restored)
 
 
+def test_a_restore_warns_that_a_removed_tpm_stays_away(zone):
+    zone.admin("vm.updateconf", 0, text("TPM=[MODEL=NO]"), 1)
+    zone.admin("vm.restore", 0, BACKUP, -1, -1)
+    assert "TPM is turned off" in zone.admin("vm.log", 0)
+
+
 def test_state_that_a_host_could_not_restore_is_the_vms_error(zone):
     zone.admin("vm.restore", 0, BACKUP, -1, -1)
     zone.answer(details={"unrestored": "No key fits"})

@@ -55,7 +55,8 @@ def convert(space: Workspace) -> None:
     space.each(User, user)
     space.each(Group, group)
     if with_ldap:
-        problem = f"{len(with_ldap)} users log in through LDAP, whose settings are in a file"
+        users = f"{len(with_ldap)}, such as {with_ldap[0]}"
+        problem = f"Some users ({users}) log in through LDAP, whose settings are in a file"
         action = "Copy /etc/one/auth/ldap_auth.conf to the new servers."
         space.add(Severity.NOTE, "USER", None, problem, action)
     _vlan_rules(space, group_ids)

@@ -17,7 +17,7 @@ from oned.model.common import checks
 from oned.resources.networks import filtering, links
 from oned.resources.networks.model import Network
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
-from oned.resources.vms import domain
+from oned.resources.vms import attributes, domain
 from oned.resources.vms.adoption import imported
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
@@ -130,7 +130,10 @@ def _bridge_notes(nic: Items, link: Items) -> _Notes:
 def _filter_notes(vm: Vm, nic: Items) -> _Notes:
     """Yield (problem, remedy) for a NIC's filters that need attention after the move."""
     if name := security.libvirt_filter(nic):
-        action = "Every host needs it: see 'virsh nwfilter-list'. New NICs cannot have a FILTER."
+        action = (
+            "Every host needs it: see 'virsh nwfilter-list'. New NICs cannot have a FILTER, so"
+            " detach this one before you clone the VM or save it as a template."
+        )
         yield f"keeps FILTER = {name}", action
     elif nic.get("FILTER"):
         yield f"has {_listed(nic, ['FILTER'])}, which needs an IP and a Linux bridge", NO_ACTION
@@ -151,9 +154,13 @@ def report_changes(space: Workspace, vm: Vm, originals: Mapping[str, Sequence[It
     """Report the items of disks and NICs that the import or the activation adds, changes or drops.
 
     ``originals`` is the VM's ``listing`` before the import. Also report each disk that the next
-    boot would refuse.
+    boot would refuse, and more devices than a new VM may have.
     """
     devices = listing(vm)
+    for name, most in (("DISK", attributes.DISKS_MAX), ("NIC", attributes.NICS_MAX)):
+        if (count := len(devices[name])) > most:
+            action = "Detach some before you attach another, clone it or save it as a template."
+            space.note(vm, f"It keeps {count} {name}s, but a new VM has {most} at most", action)
     if imported.is_deployed(vm):
         devices["DISK"] = [*imported.bound_disks(vm, space.view)]
     for name, vectors in devices.items():

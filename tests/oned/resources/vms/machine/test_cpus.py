@@ -106,7 +106,7 @@ def test_an_emulator_is_refused_only_if_another_has_the_cpu(zone):
     assert zone.why(zone.create("CPU_MODEL=[FEATURES=aes]"))[OLD] == "No CPU feature aes"
     assert zone.why(zone.create("CPU_MODEL=[MODEL=EPYC]")) == [None] * 3
     vm = zone.deploy("CPU_MODEL=[MODEL=EPYC]", host=NEW)
-    assert zone.why(vm)[OLD] == "No CPU feature aes, with which the guest has booted"
+    assert zone.why(vm)[OLD] == "No CPU feature aes for the booted guest"
 
 
 @pytest.mark.parametrize("live", [True, False])
@@ -115,7 +115,7 @@ def test_memory_needs_the_cpu_of_the_last_boot(zone, live):
     zone.call("vm.updateconf", 0, parse("OS=[BOOTED_CPU=Nehalem]"), 1)
     zone.set("cluster", 0, "EVC_MODE=Nehalem")
     assert booted(zone) == "Westmere +pcid"
-    with pytest.raises(Failure, match=f"{LACK}, with which the guest has booted. Choose another"):
+    with pytest.raises(Failure, match=f"{LACK} for the booted guest. Choose another"):
         migrate(zone, OLD, live=live)
 
 
@@ -152,7 +152,7 @@ def test_a_checkpoint_stays_away_from_older_hosts(zone):
     with pytest.raises(Failure, match=LACK):
         migrate(zone, OLD)
     act(zone, "stop")
-    with pytest.raises(Failure, match=LACK):
+    with pytest.raises(Failure, match=f"{LACK}.*onevm undeploy --hard 0"):
         zone.call("vm.deploy", 0, OLD, False, -1, "")
     act(zone, "resume")
     assert [bool(reason) for reason in zone.why(0)] == [True, False, True]

@@ -36,7 +36,10 @@ def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
     """
     vm = session.document("one.vm.info", oid)
     if number(vm, "STATE") != State.POWEROFF.value[0]:
-        raise CommandError(f"VM must be POWEROFF. Run: onevm poweroff {oid}")
+        raise CommandError(
+            f"VM must be POWEROFF. Run: onevm poweroff {oid}"
+            "\nTo copy a running VM, use 'onevm save-template'."
+        )
     new = int(session.call("one.vm.save", oid, name))
     images: dict[str, int] = {}
     try:

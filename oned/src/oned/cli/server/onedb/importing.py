@@ -270,5 +270,6 @@ def _described(report: Report, options: _Options) -> str:
     else:
         lines.append(
             f"Imported. Start oned, log in as before, and run 'onezone activate {report.zone_id}'."
+            " Try it with --check first."
         )
     return "\n".join(map(one_line, lines))

@@ -50,10 +50,11 @@ def refusals(call: Call, vm: Vm, *, keeps_memory: bool) -> Callable[[Host], str]
 
     def refusal(host: Host) -> str:
         """Return a message if the host lacks the guest's machine type or CPU, or else ""."""
-        lack = cpus.offer(host).lack(cpu)
+        if lack := cpus.offer(host).lack(cpu):
+            return f"{lack} for the booted guest"
         if machine and machine not in (host.template.get("KVM_MACHINES") or machine).split():
-            lack = lack or f"No machine type {machine}"
-        return lack and f"{lack}, with which the guest has booted"
+            return f"No machine type {machine}, with which the guest has booted"
+        return ""
 
     return refusal
 
@@ -61,7 +62,9 @@ def refusals(call: Call, vm: Vm, *, keeps_memory: bool) -> Callable[[Host], str]
 def check(call: Call, vm: Vm, host: Host) -> None:
     """Refuse another host that could not load the guest's memory."""
     if lack := refusals(call, vm, keeps_memory=True)(host):
-        if cpus.offer(host).lack(cpus.of_last_boot(call, vm)):
+        if not vm.lifecycle_state.is_on_host:
+            advice = f"Choose another host, or discard its memory: onevm undeploy --hard {vm.oid}"
+        elif cpus.offer(host).lack(cpus.of_last_boot(call, vm)):
             advice = "Choose another host, or power the VM off and give it a CPU that both have"
         else:
             advice = "Upgrade QEMU there, or power the VM off before it moves"

@@ -77,6 +77,11 @@ class RestoreBackup(Operation):
         self.with_firmware = not is_chosen and firmware_state.goes_with(run.call, vm, self.disk_ids)
         if firmware.state_files(vm) and not self.with_firmware:
             run.call.warn("Only disks are restored. The VM keeps its UEFI variables and any TPM.")
+        if "TPM" in vm.spec and not firmware.tpm_model(vm):
+            run.warn(
+                "The VM's TPM is turned off. If the backup has one, add a TPM with"
+                " 'onevm updateconf', and restore again."
+            )
         run.split_record(_HISTORY_ACTION)
         vm.backups = vm.backups.without_chain()
         return self.restore
