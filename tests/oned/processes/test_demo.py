@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
+from lab.cloudlab.cloud import settle
 from oned.cli.server import local_commands
 from oned.cli.server.local_cloud import VMS, DemoCloud
 from oned.cli.server.local_zone import LocalZone
@@ -57,6 +58,12 @@ def test_vms_outlive_the_leader_and_a_second_run_only_repairs(zone):
 
     for kind in ("vn", "image", "template"):
         assert ids(f"{kind}pool.info", -2, -1, -1, path="*/ID") == ["0"]
+
+    def total(pool, tag):
+        return sum(map(int, ids(f"{pool}pool.info", path=f"//{tag}")))
+
+    assert (total("host", "USED_DISK"), total("datastore", "USED_MB")) == (4 * 1024, 1024)
+    settle(lambda: total("host", "USED_MEMORY") < 4 * 0.3 * 512 * 1024)
 
     # As `make cloud` does before it adds real hosts to the default cluster.
     DemoCloud(client).isolate()

@@ -74,12 +74,13 @@ def test_usage_survives_an_upgrade_and_a_failover(zone, capsys, monkeypatch, tmp
 
 
 def check_monitoring(one, sh):
-    assert one.vm.info(0).MONITORING.MEMORY == 32 * 1024
-    assert one.host.info(0).MONITORING.CAPACITY.FREE_CPU == 800
-    assert sh.cells("onevm", "billed", "UCPU,UMEM") == "50.0,32M"
-    assert re.search(r"\nCPU +50.0", sh("onevm show billed"))
-    assert sh("onehost monitoring node free_memory --n 2 --csv ';'").count(";16.00 GB") == 2
-    assert "800 ####" in sh("onehost monitoring node FREE_CPU")
+    """VM 0 uses 46 to 94 % of its core, and 36 to 56 of its 64 MB."""
+    assert 36 * 1024 < one.vm.info(0).MONITORING.MEMORY < 56 * 1024
+    assert 46 <= 800 - one.host.info(0).MONITORING.CAPACITY.FREE_CPU <= 94
+    assert re.fullmatch(r"[4-9]\d\.\d+,[3-5]\d(\.\d)?M", sh.cells("onevm", "billed", "UCPU,UMEM"))
+    assert re.search(r"\nCPU +[4-9]\d\.\d", sh("onevm show billed"))
+    assert sh("onehost monitoring node free_memory --n 2 --csv ';'").count(";15.9") == 2
+    assert re.search(r"7[0-5]\d ####", sh("onehost monitoring node FREE_CPU"))
     assert "FREE_CPU" in sh.refused("onehost monitoring node LOAD")
     for _ in range(12):  # Enough for the search to be streamed.
         one.vm.allocate(f"CPU=1\nMEMORY=1\nA={'a' * 60_000}", True)

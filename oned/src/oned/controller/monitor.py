@@ -24,12 +24,12 @@ from oned.model import comparison
 from oned.model.access.callers import SERVER
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, not_supported
-from oned.model.tables.orders import OpenOrder, Target
+from oned.model.tables.orders import DUMMY, OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import inventory, records, reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
-from oned.resources.usage import sampling
+from oned.resources.usage import sampling, simulation
 from oned.resources.vms.guest import halts, monitoring
 from oned.resources.vms.ha import autostart
 from oned.resources.vms.model import Vm
@@ -50,7 +50,15 @@ UNMEASURED_SECONDS = 10.0
 """The retry interval for a datastore that could not be measured."""
 
 SYSTEM_SECONDS = 30.0
-"""The longest pause for a shared system datastore, whose volumes grow without any call."""
+"""The longest pause for a shared system datastore, whose volumes grow without any call, and for a
+simulated datastore."""
+
+_SECONDS_PER_IMAGE = 0.001
+"""Measuring a simulated datastore reads all its images. It first waits this long for each, so that
+a burst of new images shares one measurement."""
+
+_RESAMPLED_MAX = 100
+"""Up to this many hosts and sampled VMs, a dummy host is also sampled after its orders."""
 
 
 @dataclass(slots=True)
@@ -77,6 +85,8 @@ class Monitor:
         self._watched: dict[int, _Watched] = {}
         self._ids: dict[str, int] = {}
         self._measured: dict[int, object] = {}
+        self._image_counts: Counter[int] = Counter()
+        """The number of images in each simulated datastore at its last measurement."""
         self._turns: Counter[int] = Counter()
         """Failed measurements by datastore. After each, another host is asked."""
         self._without_halts: set[int] = set()
@@ -138,7 +148,7 @@ class Monitor:
         """
         if datastore is None or datastore.read_only or not datastore.has_own_space:
             self._measured.pop(oid, None)
-            del self._turns[oid]
+            del self._turns[oid], self._image_counts[oid]
             self._tasks.cancel(("datastore", oid))
         elif self._measured.get(oid) != (settings := measurements.settings(datastore)):
             self._measured[oid] = settings
@@ -314,22 +324,39 @@ class Monitor:
         closed.
 
         The delay lets the reports show the orders' effects. Orders that close within
-        ``_GATHER_SECONDS`` share this task, and one comparison per host.
+        ``_GATHER_SECONDS`` share this task, and one comparison per host. Dummy hosts may also be
+        sampled again.
         """
         await asyncio.sleep(_GATHER_SECONDS)
         closed, self._closed = self._closed, []
+        host_ids = dict.fromkeys(oid for oid, _ in closed)
+        for oid in host_ids:
+            self._resample(oid)
         await asyncio.sleep(SETTLE_SECONDS)
         for _, vm_id in closed:
             if self._settling.get(vm_id) is closed:
                 del self._settling[vm_id]
-        for oid in dict.fromkeys(oid for oid, _ in closed):
+        for oid in host_ids:
             self._tasks.start(("compare", oid, object()), partial(self._compare, oid))
+
+    def _resample(self, oid: int) -> None:
+        """Publish new samples of host ``oid`` and its VMs, if it is a dummy host in a small zone.
+
+        A demo then shows the load of a new VM without waiting for the next report.
+        """
+        if oid in self._reports and (host := self._watched[oid].host).vm_mad == DUMMY:
+            _, report = self._reports[oid]
+            if max(len(self._watched), len(self._samples.vms), len(host.vms)) <= _RESAMPLED_MAX:
+                self._samples.publish(self._changes.read(sampling.take, host, report))
 
     async def _measure(self, oid: int) -> None:
         """Measure a datastore periodically and store the result, for as long as it exists.
 
-        After a failure, the next of its hosts is asked.
+        After a failure, the next of its hosts is asked. The usage of a simulated datastore is
+        computed from its images or VMs.
         """
+        if image_count := self._image_counts[oid]:
+            await asyncio.sleep(image_count * _SECONDS_PER_IMAGE)
         while datastore := self._changes.read(lambda call: Datastore.load(call.reader, oid)):
             pause = UNMEASURED_SECONDS
             if target := self._changes.read(datastores.target, datastore, self._turns[oid]):
@@ -337,6 +364,11 @@ class Monitor:
                 result = await self._links.ask(target, query, SERVER.uid)
                 if "space" in result:
                     pause = self._config.monitoring_interval_datastore_seconds
+                    if target.driver == DUMMY:
+                        pause = min(pause, SYSTEM_SECONDS)
+                        result["space"], self._image_counts[oid] = self._changes.read(
+                            simulation.space, datastore
+                        )
                 else:
                     self._turns[oid] += 1
                 await self._changes.decide(measurements.record, oid, result)

@@ -17,6 +17,7 @@ zones       zones, and the servers registered in them
 vm_states   the states of a VM, and the resources that it holds in each
 power_actions  the descriptions of poweroff, terminate and the like, for users
 samples     monitoring samples, which stay outside the log
+simulated_space  the size of the disks of dummy hosts, and of dummy datastores
 observed    the leader's latest data from hosts, also outside the log
 calls       the context of a method: ``Call``, ``Draft``, parameters and failures
 activation  whether an imported or restored zone may act on its hosts yet

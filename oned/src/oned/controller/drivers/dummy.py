@@ -1,7 +1,8 @@
 """Hosts that do nothing and always succeed, for trials without a hypervisor.
 
 They keep no state, because a new leader would not have it. So they never claim to know which
-domains run, and a VM stays in the state that its last operation left it in.
+domains run, and a VM stays in the state that its last operation left it in. They report no usage:
+the leader derives that from their VMs and images (``oned.resources.usage.simulation``).
 """
 
 from __future__ import annotations
@@ -9,13 +10,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
-from oned.agent.protocol import Order, Query, Report, Result, Space, Token
+from oned.agent.protocol import Order, Query, Report, Result, Token
 from oned.agent.protocol.backups import DUMMY_SOURCE
 from oned.agent.protocol.guests import Ending
 from oned.agent.protocol.inventory import Device, Inventory, Node
 from oned.agent.protocol.marketplaces import PRETENDED_MD5
 from oned.agent.protocol.records import Page
 from oned.agent.protocol.usage import NodeUsage, Usage
+from oned.model import simulated_space
 
 IMAGE_MB = 1024
 _REMOVE_SECONDS = 0.3
@@ -29,7 +31,7 @@ _DETAILS: dict[str, dict[str, object]] = {
 }
 _CPU = 8 * 100
 _MEMORY_KB = 16 * 1024 * 1024
-_SPACE = Space(total_mb=1024 * 1024, used_mb=0, free_mb=1024 * 1024)
+_SPACE = simulated_space.holding(0)
 _GPU = ("10de", "0863", "0302"), ("NVIDIA Corporation", "Dummy GPU", "3D controller")
 _NIC = ("15b3", "1016", "0200"), ("Mellanox Technologies", "Dummy NIC", "Ethernet controller")
 

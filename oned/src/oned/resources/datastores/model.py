@@ -7,6 +7,7 @@ from enum import IntEnum
 from typing import ClassVar
 
 from oned.agent.protocol import Space, disk_types
+from oned.model import simulated_space
 from oned.model.access.acl import ObjectType
 from oned.model.pools.elements import (
     ID,
@@ -144,9 +145,16 @@ class Datastore(Member):
         return {} if sparse is None else {"SPARSE": types.BOOLEAN.format(sparse)}
 
     @property
+    def has_simulated_space(self) -> bool:
+        """Whether this is a dummy datastore, and the dummy driver has measured it."""
+        return self.is_dummy and self.total_mb >= simulated_space.SIZE_MB
+
+    @property
     def available_mb(self) -> int:
-        """The free space, reduced to what LIMIT_MB still allows."""
+        """The free space, reduced to what LIMIT_MB still allows. Simulated use does not count."""
         limit = LIMIT.read(self.template.get("LIMIT_MB"), -1)
+        if self.has_simulated_space:
+            return simulated_space.SIZE_MB if limit < 0 else min(simulated_space.SIZE_MB, limit)
         return self.free_mb if limit < 0 else max(0, min(self.free_mb, limit - self.used_mb))
 
     def set_space(self, space: Space) -> None:

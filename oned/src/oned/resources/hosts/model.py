@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 
+from oned.agent.protocol import Space
+from oned.model import simulated_space
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
 from oned.model.pools.elements import (
@@ -120,10 +122,28 @@ class Host(PoolObject):
     def free(self) -> Capacity:
         """The CPU and memory that no VM has booked, and the measured free disk space.
 
-        Disk space is measured instead of counted, because disks are sparse.
+        Disk space is measured instead of counted, because disks are sparse. A simulated disk always
+        counts as empty.
         """
         cpu, memory = (self.share[f"MAX_{it}"] - self.share[f"{it}_USAGE"] for it in ("CPU", "MEM"))
-        return Capacity(cpu, memory, self.share["FREE_DISK"])
+        disk_mb = simulated_space.SIZE_MB if self._has_simulated_disk else self.share["FREE_DISK"]
+        return Capacity(cpu, memory, disk_mb)
+
+    @property
+    def _has_simulated_disk(self) -> bool:
+        """Whether this is a dummy host, and the dummy driver has reported its disk."""
+        return self.vm_mad == DUMMY and self.share["MAX_DISK"] >= simulated_space.SIZE_MB
+
+    def set_space(self, space: Space) -> None:
+        """Set the total, used and free space of the host's disk."""
+        self.share.update(
+            FREE_DISK=space["free_mb"], MAX_DISK=space["total_mb"], USED_DISK=space["used_mb"]
+        )
+
+    def simulate_space(self) -> None:
+        """Set a simulated disk's used space to what VMs have booked; leave a real one unchanged."""
+        if self._has_simulated_disk:
+            self.set_space(simulated_space.holding(self.share["DISK_USAGE"]))
 
     def book(self, vm_id: int, needs: Capacity, *, arrives: bool) -> None:
         """Add a VM and its ``needs`` to the host's usage if it ``arrives``, else remove them."""
@@ -131,6 +151,7 @@ class Host(PoolObject):
         self.share["RUNNING_VMS"] = len(self.vms)
         for name, amount in zip(("CPU_USAGE", "MEM_USAGE", "DISK_USAGE"), needs, strict=True):
             self.share[name] += amount if arrives else -amount
+        self.simulate_space()
 
     def follow(self, cluster: Cluster) -> None:
         """Set the host's cluster ID and name, and recompute MAX_CPU, MAX_MEM and VMS_THREAD.

@@ -59,12 +59,10 @@ def record(call: Call, oid: int, report: Report) -> None:
     """
     host = call.load(Host, oid)
     before = host.body()
-    space = report["space"]
     host.share.update(TOTAL_CPU=report["total_cpu"], TOTAL_MEM=report["total_memory_kb"])
     if _has_other_space(host, report):
-        host.share.update(
-            FREE_DISK=space["free_mb"], MAX_DISK=space["total_mb"], USED_DISK=space["used_mb"]
-        )
+        host.set_space(report["space"])
+    host.simulate_space()
     host.follow(call.load(Cluster, host.cluster_id))
     for name, value in list(report["attributes"].items())[:ATTRIBUTES_MAX]:
         if _ATTRIBUTE.fullmatch(name):

@@ -73,9 +73,10 @@ def _of_host(host: HostFacts, *, uses_disk: bool) -> Iterator[Affected]:
 def _of_datastore(store: Datastore) -> Iterator[Affected]:
     """Yield a problem if a datastore reports an error, or is nearly full."""
     available_mb = store.available_mb  # Its LIMIT_MB may leave less than is free.
+    can_fill = store.has_own_space and not store.has_simulated_space
     if error := store.template.get("ERROR"):
         yield Affected(problems.DATASTORE_ERROR, "datastore", store.oid, "has a problem", error)
-    elif store.has_own_space and (left := _shortage(store.used_mb + available_mb, available_mb)):
+    elif can_fill and (left := _shortage(store.used_mb + available_mb, available_mb)):
         yield Affected(problems.DATASTORE_FULL, "datastore", store.oid, _SHORT, left)
 
 

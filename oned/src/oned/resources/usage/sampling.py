@@ -5,12 +5,13 @@ from __future__ import annotations
 from itertools import islice
 
 from oned.agent.protocol import Report
-from oned.agent.protocol.usage import DomainUsage
 from oned.model.calls.call import Call
 from oned.model.samples import Sample, VmSample
+from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import ACTIVE
 from oned.resources.hosts import reports
 from oned.resources.hosts.model import Host
+from oned.resources.usage import simulation
 from oned.resources.vms.lifecycle.placements import Role
 
 DISKS_MAX = 64
@@ -29,21 +30,21 @@ def take(call: Call, host: Host, report: Report) -> list[Sample]:
     """Return samples for a host and its active VMs; none if the report has no usage data.
 
     VMs that are only migrating to the host, or that a real host does not report, are left out. The
-    usage of a dummy host's VMs is simulated. No VM's body is read.
+    usage of a dummy host and its VMs is simulated. No VM's body is read.
     """
     if (usage := report.get("usage")) is None:
         return []
     host_id = host.oid
-    is_dummy = host.vm_mad == "dummy"
-    clock_ms = call.now * 1000 if is_dummy else usage["clock_ms"]
-    samples: list[Sample] = [reports.sample(host_id, call.now, report)]
+    host_sample = reports.sample(host_id, call.now, report)
     wanted = Role.HOME.value, str(sorted(host.vms)), ACTIVE, host_id
-    for row in call.reader.rows(_GUESTS, wanted):
-        oid, cpu, memory_kb = (int(each or 0) for each in row)
+    guests = [[int(value or 0) for value in row] for row in call.reader.rows(_GUESTS, wanted)]
+    if host.vm_mad == DUMMY:
+        return simulation.samples(host_sample, guests, call.reader.observed.samples)
+    clock_ms = usage["clock_ms"]
+    samples: list[Sample] = [host_sample]
+    for oid, _, _ in guests:
         last = call.reader.observed.samples.vms.get(oid)
         used = usage["domains"].get(f"one-{oid}")
-        if is_dummy:
-            used = _simulated(last, clock_ms, cpu, memory_kb)
         if used is None:
             continue
         disks = islice(used["disks"].items(), DISKS_MAX)
@@ -72,19 +73,3 @@ def _load(last: VmSample | None, host_id: int, clock_ms: int, cpu_ms: int) -> in
     if last.host_id != host_id or elapsed < _SHORTEST_MS or used < 0:
         return last.load
     return min(10_000 * used // elapsed, _LOAD_MAX)
-
-
-def _simulated(last: VmSample | None, clock_ms: int, cpu: int, memory_kb: int) -> DomainUsage:
-    """Return made-up usage for a VM on a dummy host: half its capacity, with matching I/O."""
-    cpu_ms = last.cpu_ms + max(clock_ms - last.clock_ms, 0) * cpu // 200 if last else 0
-    return DomainUsage(
-        cpu_ms=cpu_ms,
-        memory_kb=memory_kb // 2,
-        received=200 * cpu_ms,
-        sent=100 * cpu_ms,
-        read_bytes=400 * cpu_ms,
-        reads=cpu_ms // 10,
-        written_bytes=200 * cpu_ms,
-        writes=cpu_ms // 20,
-        disks={},
-    )

@@ -85,7 +85,7 @@ function servers({ roles, problems }) {
     h("small.dots", h(`span.${tone}`, text.toLowerCase())));
 }
 
-const percent = (part, total) => `${Math.round((100 * part) / total)}%`;
+const percent = (part, total) => (part > 0 && part < total / 100 ? "<1%" : `${Math.round((100 * part) / total)}%`);
 const unmeasured = (title, text) => h("div.tile", muted(title), h("b", "–"), h("small", text));
 
 const booked = (title, { total, booked: part, used }, amount) =>
