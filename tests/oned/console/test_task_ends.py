@@ -244,7 +244,7 @@ async def test_each_run_of_a_backup_job_has_its_own_end(zone, one, vm):
     await zone.finish(size_mb=1, details={"source": "a0000000"})
     await one("backupjob.backup", job)
     await one("backupjob.cancel", job)
-    cause = "Could not create a new backup for VM 0, wrong state “Pending”."
+    cause = "Could not create a new backup: wrong state “Pending”."
     failure = ("failed", f"1 of 2 backups failed. VM 0: {cause}", 5)
     assert (await runs())[:2] == [failure, ("cancelled", "", 0)]
     assert await zone.ends("Back up", id=running) == [("done", "", 5)]

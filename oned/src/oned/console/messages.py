@@ -39,6 +39,7 @@ _DATE = re.compile(rf"{_PART}\w{{3}} (\w{{3}}) ([ \d]\d) (\d\d):(\d\d):(\d\d) (\
 _ACTION = re.compile(rf"{_PART}([A-Z][A-Z_-]{{3,30}}): ")
 _SCHEDULED = re.compile(r"(?:^|SCHED_ACTION: )scheduled action \d+ \(([a-z-]+)\)")
 _USER = re.compile(r"User \[\d+\] (: )?")
+_BACKED_UP_VM = re.compile(r"(?<=a new backup) for VM \d+,")
 _HOST_IDS = re.compile(r" on hosts: \d+(?:,\d+)*(?:,\.\.\.)?(?=;|$)")
 _STATE = re.compile(rf"(?:(?<= state )|(?<= state is ))(?:{'|'.join(State.__members__)})\b")
 
@@ -50,6 +51,7 @@ def plain(message: str) -> str:
     text = _ACTION.sub(lambda match: f"{tasks.of_operation(match[1].lower())}: ", text)
     text = _STATE.sub(lambda match: f"“{wording.state(match[0])}”", _HOST_IDS.sub("", text))
     text = _USER.sub(lambda match: "" if match[1] else "The user is ", text)
+    text = _BACKED_UP_VM.sub(":", text)
     for phrase, replacement in PHRASES.items():
         text = text.replace(phrase, replacement)
     return text

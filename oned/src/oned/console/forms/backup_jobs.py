@@ -149,6 +149,8 @@ class _ChoosesVms(Form):
         notes = [_time_note(self)] if "TIME" in self.asked else []
         if self.joining:
             notes.append("Only the job will back up these VMs, and its settings replace theirs.")
+            if self.job.oid >= 0 and self.job.uid != self.viewer.uid:
+                notes.append(f"It fails for VMs that its owner, {self.job.uname}, may not manage.")
         reader = self.viewer.services.database.reader
         scheduled = []
         for oid in self.joining:

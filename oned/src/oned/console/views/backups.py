@@ -113,7 +113,10 @@ class JobView(View):
         return changed, self.viewer.versions(JOB_SCHEDULES.name)
 
     async def read(self) -> Json:
-        """Return the job with its schedules, and a page of its VMs, the failed ones first."""
+        """Return the job with its schedules, and a page of its VMs, the failed ones first.
+
+        ``error`` is the job's last error, but only if the row of a failed VM has no cause.
+        """
         call = self.viewer.call()
         call.require(BackupJob.KIND.level, "A backup job")
         query = self.query
@@ -131,6 +134,7 @@ class JobView(View):
             name = names.of("vm", oid)
             cause = _last_failure(call, oid) if name and oid in job.error_vms else ""
             rows.append({"id": oid, "name": name, "status": statuses.get(oid), "cause": cause})
+        lacks_cause = any(row["status"] == "failed" and not row["cause"] for row in rows)
         summary = _job_row(call, job)
         names.add([summary], datastore="datastore")
         fields = ("id", "time", "period", "days", "end_type", "end_value")
@@ -141,7 +145,7 @@ class JobView(View):
                 | {"message": messages.plain(action.message)}
                 for action in backup_facts.pending_schedules(call, job)
             ],
-            "error": messages.plain(job.template.get("ERROR")) if job.error_vms else "",
+            "error": messages.plain(job.template.get("ERROR")) if lacks_cause else "",
             "may_manage": call.may(access.needs(Right.MANAGE, job, job.KIND, lock=False)),
         }
 

@@ -175,8 +175,8 @@ export const backupCoverage = {
   render: (page, { main }) => [
     header(page),
     !hasJobs(page) ? upgradeNotice() : [
-      h("p.muted", "VMs without a recent backup come first. A finished backup counts as recent for:"),
-      choices("A backup is recent for", Object.entries(PERIODS), chosenHours(page), (/** @type {string} */ hours) => page.set({ hours, offset: 0 })),
+      h("div.card.toolbar", muted("A finished backup counts as recent for"),
+        choices("A backup is recent for", Object.entries(PERIODS), chosenHours(page), (/** @type {string} */ hours) => page.set({ hours, offset: 0 }))),
       list(page, main, {
         search: "Search name, ID, label or owner",
         columns: coverageColumns(page),

@@ -73,7 +73,7 @@ export const vmBackups = {
         Kept: settings.keep_last ? `The last ${settings.keep_last}` : "All",
         Disks: backups.saved.join(", ") || "None",
         "Left out": backups.left_out.length > 0 && badge("warn", backups.left_out.join(", ")),
-        "Backup job": backups.job >= 0 && (backups.job_name ?? "One that is not shared with you"),
+        "Backup job": backups.job >= 0 && (backups.job_name ? link(`backupjobs/${backups.job}`, backups.job_name) : "One that is not shared with you"),
         Next: nextBackup({ ...backups, id: main.id, next_own: times.length ? Math.min(...times) : 0 }),
       })),
     ];

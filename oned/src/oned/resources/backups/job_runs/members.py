@@ -111,7 +111,9 @@ def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
         if member.job not in (-1, job.oid) and keeps(member.job)(member):
             raise internal_error(
                 f"Unable to add VM {oid} to Backup Job {job.oid}. It's already in Backup Job"
-                f" {member.job}"
+                f" {member.job}",
+                attribute="BACKUP_VMS",
+                reason=f"VM #{oid} is already in another backup job. Remove it there first",
             )
     moves.request(draft, {oid: vm.size for oid, vm in members.items()}, job.oid)
 
