@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -58,6 +59,23 @@ def test_a_guest_with_its_hosts_cpu_must_reboot_once(cloud: Cloud, zone: Servers
     move(guest, old, mode=POWEROFF_HARD)
     move(guest, new)
     move(guest, old)
+
+
+def test_a_revert_needs_the_snapshots_cpu(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
+    new, old = cloud.lab.hosts
+    disk = tmp_path / "tiny.qcow2"
+    subprocess.run(["qemu-img", "convert", "-O", "qcow2", guests.tiny(), disk], check=True)
+    template = vm_template(cloud.import_image("qcow2", disk))
+    guest = Guest(cloud, zone, cloud.deploy(f"{template} CPU_MODEL = [MODEL = host-model]", new))
+    guest.change("snapshotcreate", "with AES")
+    move(guest, old, mode=POWEROFF_HARD)
+    refused = replace(guest, error="cannot run the snapshot")
+    refused.change("snapshotrevert", 0)
+    assert old.domains() == [f"one-{guest.vm}"]
+    move(refused, new)
+    guest.change("snapshotrevert", 0)
+    with pytest.raises(ClientError, match="No CPU feature aes"):
+        move(guest, old)
 
 
 def test_a_guest_with_the_best_common_model_moves(

@@ -9,9 +9,8 @@ from oned.agent import storage
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
-from oned.agent.facets.compatibility import COMPATIBILITY
 from oned.agent.facets.migrations import MIGRATIONS
-from oned.agent.guests import halts, machines
+from oned.agent.guests import candidates, halts, machines
 from oned.agent.migration import target
 from oned.agent.migration.handover import Handover
 from oned.agent.migration.mirrors import DiskMove
@@ -27,14 +26,8 @@ async def _receive(attempt: Attempt, work: Receive) -> Result:
     If there is no verdict, the result only has a warning.
     """
     if candidate := work.get("candidate"):
-        libvirt = attempt.system.facet(COMPATIBILITY)
-        try:
-            objection = await libvirt.objection(work["machine"]["uuid"], candidate)
-        except (Failed, Unavailable) as error:
-            await attempt.warn(f"Could not check whether the target can run the guest: {error}")
-        else:
-            if objection:
-                raise Failed(f"The target cannot run this guest, so it was not moved: {objection}")
+        refusal = "The target cannot run this guest, so it was not moved"
+        await candidates.check(attempt, work["machine"]["uuid"], candidate, refusal)
     return await target.receive(attempt, work)
 
 

@@ -14,7 +14,7 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.formats import snapshot_xml
-from oned.agent.guests import machines
+from oned.agent.guests import candidates, machines
 from oned.agent.protocol import Result
 from oned.agent.protocol.system_snapshots import SystemSnapshot, description_file
 from oned.agent.storage import disks
@@ -47,7 +47,8 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
     """Revert a running guest to a snapshot, and configure its NICs again.
 
     This removes the dirty bitmaps of incremental backups. All checks come first, because libvirt
-    destroys the guest before it reads the snapshot.
+    destroys the guest before it reads the snapshot. If the guest gets another CPU, the result has
+    it as ``cpu``.
 
     Raises:
         Failed: the description is missing, or the snapshot does not match the VM and its disks.
@@ -72,6 +73,7 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
         for disk in work["disks"]:
             if times.get(data_path(machine, disk)) != snapshot_xml.creation_time(saved):
                 raise Failed(f"{disk['name']} is not the disk that the VM had at the snapshot")
+        await _check_cpu(attempt, work, snapshot_xml.domain_of(xml), domain)
         await tracking.remove_bitmaps(attempt, machine, work["disks"])  # QEMU refuses with any
         await network.before(attempt, machine.get("nics", ()))  # QEMU may be restarted
         await machines.note_issued(attempt)
@@ -79,6 +81,8 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
         await attempt.note("complete", True)
     await network.after(attempt, machine.get("nics", ()))
     await network.restore_limits(attempt, machine)
+    if cpu := attempt.noted("cpu"):
+        return {"outcome": "done", "details": {"cpu": cpu}}
     return {"outcome": "done"}
 
 
@@ -119,6 +123,17 @@ async def settle(attempt: Attempt, work: SystemSnapshot) -> Result:
         await system.facet(SNAPSHOTS).forget(machine["uuid"], work["name"], attempt.lock)
         await network.after(attempt, machine.get("nics", ()))
     return {"outcome": "done", "details": {"exists": bool(await _times(attempt, work))}}
+
+
+async def _check_cpu(attempt: Attempt, work: SystemSnapshot, saved: str, present: str) -> None:
+    """If the ``saved`` domain has another CPU than the ``present`` one, note it in the journal.
+
+    Raises ``Failed`` if this host cannot run it.
+    """
+    if (cpu := snapshot_xml.cpu_of(saved)) != snapshot_xml.cpu_of(present):
+        refusal = "Migrate the VM first, because this host cannot run the snapshot"
+        await candidates.check(attempt, work["machine"]["uuid"], {"xml": saved}, refusal)
+        await attempt.note("cpu", cpu)
 
 
 async def _require_disks(attempt: Attempt, work: SystemSnapshot) -> None:

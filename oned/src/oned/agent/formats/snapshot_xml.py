@@ -48,6 +48,14 @@ def domain_of(snapshot_xml: str) -> str:
     return "<domain/>"
 
 
+def cpu_of(domain_xml: str) -> str:
+    """Return a domain's CPU model and required features, such as "Nehalem +aes +pcid"."""
+    domain = _parse(domain_xml)
+    required = domain.iterfind("cpu/feature[@policy='require']")
+    features = sorted(feature.get("name", "") for feature in required)
+    return " +".join([domain.findtext("cpu/model", ""), *features])
+
+
 def creation_time(snapshot_xml: str) -> int:
     return int(_parse(snapshot_xml).findtext("creationTime", "0"))
 

@@ -4,6 +4,7 @@ A domain is *halted* if it exists but is paused, asleep or crashed. The *context
 image from which a guest reads its configuration.
 
 machines       the basic actions on VMs; begin reading here
+candidates     has libvirt judge a domain before a guest is stopped for it
 context        writes the context CD
 context_paths  fetches the files of CONTEXT/FILES for it
 halts          describes and resumes halted domains

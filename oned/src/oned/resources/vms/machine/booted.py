@@ -25,8 +25,13 @@ def record(call: Call, vm: Vm) -> None:
     """
     if call.has(Level.FITNESS):
         _store(vm, hardware.BOOTED_MACHINE, _at_home(call, vm))
+    record_cpu(call, vm)
+
+
+def record_cpu(call: Call, vm: Vm, cpu: cpus.Cpu | None = None) -> None:
+    """Set OS/BOOTED_CPU to what the VM's host gives of ``cpu``, by default of the VM's own."""
     if call.has(Level.SHARED_FAULTS):
-        _store(vm, hardware.BOOTED_CPU, cpus.at_home(call, vm).format())
+        _store(vm, hardware.BOOTED_CPU, cpus.at_home(call, vm, cpu).format())
 
 
 def _store(vm: Vm, key: str, value: str) -> None:

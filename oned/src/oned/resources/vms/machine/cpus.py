@@ -53,10 +53,14 @@ class Cpu(NamedTuple):
     features: frozenset[str] = frozenset()
 
     @classmethod
+    def named(cls, model: str, *features: str) -> Cpu:
+        """Build a CPU from the names of its model and features, in any spelling."""
+        return cls(model, frozenset(map(_canonical, features)))
+
+    @classmethod
     def parse(cls, text: str) -> Cpu:
         """Read the result of ``format``."""
-        model, *features = (word.strip() for word in text.split("+"))
-        return cls(model, frozenset(features))
+        return cls.named(*(word.strip() for word in text.split("+")))
 
     def format(self) -> str:
         """Return a text such as "Nehalem +aes +pcid"."""
@@ -137,12 +141,15 @@ def of_last_boot(call: Call, vm: Vm) -> Cpu:
     return Cpu.parse(recorded) if recorded else at_home(call, vm)
 
 
-def at_home(call: Call, vm: Vm) -> Cpu:
-    """Return the CPU that a boot on the VM's last host gets, as far as that host reports it."""
+def at_home(call: Call, vm: Vm, wanted: Cpu | None = None) -> Cpu:
+    """Return the CPU that a boot on the VM's last host gets, as far as that host reports it.
+
+    ``wanted`` replaces the CPU that the VM asks for.
+    """
     home = call.peek(Host, vm.current_history.hid)
     if home is None or not any(offered := offer(home)):
         return Cpu()
-    cpu = _wanted(call, vm, home)
+    cpu = _wanted(call, vm, home) if wanted is None else wanted
     if cpu.model not in offered.models:
         cpu = cpu.as_features()
     return Cpu(cpu.model, cpu.features & offered.features)
@@ -176,7 +183,7 @@ def _wanted(call: Call, vm: Vm, host: Host) -> Cpu:
         return Cpu()
     model, flags = cpu_settings.resolve(call, vm, host, is_kvm=host.vm_mad == "kvm")
     removed = {_canonical(name) for name, is_required in flags.items() if not is_required}
-    cpu = Cpu(model, frozenset(map(_canonical, flags)))
+    cpu = Cpu.named(model, *flags)
     if model in CPU_MODES.words:
         cpu = Cpu("", cpu.features | (offer(host).features & _PASSED_THROUGH))
     elif removed or model == "qemu64" or vm.spec.get("EMULATOR") or defaults.single("EMULATOR"):

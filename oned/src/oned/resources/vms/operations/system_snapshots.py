@@ -29,7 +29,7 @@ from oned.resources.vms.lifecycle import (
     step,
     work,
 )
-from oned.resources.vms.machine import firmware
+from oned.resources.vms.machine import booted, cpus, firmware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.snapshots import checks, methods, records
 from oned.resources.vms.storage import disks, volumes
@@ -178,8 +178,10 @@ class RevertSnapshot(_SnapshotChange):
         return self.order(run, "revert-snapshot")
 
     @revert.result
-    def reverted(self, _run: Run, result: Result) -> Next:
-        """Commit on success, and otherwise have the host clean up."""
+    def reverted(self, run: Run, result: Result) -> Next:
+        """Record a changed CPU, and commit on success. Otherwise have the host clean up."""
+        if cpu := result.get("details", {}).get("cpu"):
+            booted.record_cpu(run.call, run.vm, cpus.Cpu.parse(str(cpu)))
         return COMMIT if result["outcome"] == "done" else self.settle
 
     @step(None)
