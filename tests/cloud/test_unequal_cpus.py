@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -69,10 +68,10 @@ def test_a_revert_needs_the_snapshots_cpu(cloud: Cloud, zone: Servers, tmp_path:
     guest = Guest(cloud, zone, cloud.deploy(f"{template} CPU_MODEL = [MODEL = host-model]", new))
     guest.change("snapshotcreate", "with AES")
     move(guest, old, mode=POWEROFF_HARD)
-    refused = replace(guest, error="cannot run the snapshot")
-    refused.change("snapshotrevert", 0)
+    guest.error = "cannot run the snapshot"
+    guest.change("snapshotrevert", 0)
     assert old.domains() == [f"one-{guest.vm}"]
-    move(refused, new)
+    move(guest, new)
     guest.change("snapshotrevert", 0)
     with pytest.raises(ClientError, match="No CPU feature aes"):
         move(guest, old)

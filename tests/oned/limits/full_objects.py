@@ -68,7 +68,8 @@ def covers(nouns="", views=""):
 @covers(
     "vm vmpool template",
     "vms vm placement screen vm-graphs vm-backups vm-firewall operations cost"
-    " templates template template-text overview health activity recent-activity",
+    " templates template template-text overview health activity recent-activity submitted"
+    " availability availability-counts vm-availability",
 )
 def virtual_machines(zone):
     actions = each("SCHED_ACTION=[ACTION=reboot, TIME=+9000{}]", ACTIONS_MAX - 1)
@@ -132,6 +133,9 @@ def virtual_machines(zone):
         zone.running(vm)
     for name in ("vm", "screen", "vm-graphs", "vm-backups", "vm-firewall", "operations"):
         zone.view(name, id=vm)
+    for name in ("availability", "availability-counts", "submitted"):
+        zone.view(name)
+    zone.view("vm-availability", id=vm)
     zone("vm.action", "poweroff", vm)
     for method, *arguments in (
         ("disksnapshotcreate", 0, "a"),

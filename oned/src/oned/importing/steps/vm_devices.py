@@ -14,6 +14,7 @@ from oned.importing.steps import vm_attributes
 from oned.importing.workspace import NO_ACTION, Workspace
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
+from oned.resources.datastores import backends
 from oned.resources.networks import filtering, links
 from oned.resources.networks.model import Network
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
@@ -30,7 +31,7 @@ _SETTINGS = (*links.LIVE, *BANDWIDTH_LIMITS)
 _MARKS = (nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK)
 """OneZone's own items in a NIC. They are discarded, since any OpenNebula user could write them."""
 _BOOKKEEPING = {*_MARKS, "VROUTER_AR_ID", "VROUTER_NIC_ID", "VROUTER_UNCOUNTED"}
-_BOOKKEEPING |= {"NAME", "RBD_NAME", "LV_NAME", "VOLUME_TYPE"}
+_BOOKKEEPING |= {"NAME", "VOLUME_TYPE", *(backend.volume_item for backend in backends.ALL)}
 """Items that the import adds to NICs and disks without reporting them."""
 _NEW_NETWORK = (
     "If it needs other settings than its network's, attach it to a network that has them."
@@ -200,8 +201,7 @@ def derive_router_nic(space: Workspace, router: VirtualRouter, nic: Items) -> di
 def _listed(items: Items, keys: Iterable[str]) -> str:
     """Return the items ``keys`` as text for a finding, such as "MTU = 1400, no VLAN_ID".
 
-    The value of CEPH_KEY, which is a secret, is hidden.
+    The value of a storage key, such as CEPH_KEY, is hidden.
     """
-    if items.get("CEPH_KEY"):
-        items = {**items, "CEPH_KEY": "***"}
+    items = {key: "***" if text and key.endswith("_KEY") else text for key, text in items.items()}
     return ", ".join(f"{key} = {items[key]}" if items.get(key) else f"no {key}" for key in keys)

@@ -22,7 +22,7 @@ _RECOVERIES = (
     Flag("", "--delete-db", "Delete the VM from the database only", 5),
 )
 _COPYING = (
-    "\n\nAll disks are copied as of one instant, with the UEFI variables. On Ceph or thin LVM,"
+    "\n\nAll disks are copied as of one instant, with the UEFI variables. On some storage,"
     "\nthat pauses a guest with several disks briefly. The copy gets a new TPM, so disks that"
     "\nare sealed to the old one need their recovery key."
 )
