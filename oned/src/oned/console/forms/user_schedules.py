@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, cast
 
 from oned.console.names import Names
 from oned.console.viewer import Viewer
@@ -52,9 +52,8 @@ async def _pending(
     )
     pending = []
     last_key = (-1, -1)
-    rows: list[Any]
     while rows := viewer.services.database.reader.rows(sql, last_key):
-        for owner, *values in rows:
+        for owner, *values in cast("list[Any]", rows):
             action = ScheduledAction(*values)
             last_key = (action.vm, action.id)
             if action.is_pending and uid == (owner if action.uid == OWNER else action.uid):
