@@ -27,7 +27,7 @@ class Cluster(Protocol):
     async def metadata(self, image: str) -> dict[str, str] | None:
         """Return an image's metadata, or None if the image is missing.
 
-        Clones and copies inherit the metadata.
+        Clones inherit the metadata.
         """
 
     async def set_metadata(self, image: str, key: str, value: str) -> None: ...

@@ -69,7 +69,7 @@ class Cluster:
     async def metadata(self, image: str) -> dict[str, str] | None:
         """Return an image's metadata, or None if the image is missing.
 
-        Clones and copies inherit the metadata.
+        Clones inherit the metadata.
         """
         try:
             return dict(await self._query("rbd", "image-meta", "list", image))
@@ -108,7 +108,10 @@ class Cluster:
         return set(re.findall(r"watcher=(\S+)", output))
 
     async def size_mb(self, image: str) -> int:
-        return megabytes((await self._query("rbd", "info", image))["size"])
+        return megabytes(await self._size_bytes(image))
+
+    async def _size_bytes(self, image: str) -> int:
+        return int((await self._query("rbd", "info", image))["size"])
 
     async def create(self, image: str, size_mb: int) -> None:
         await self._rbd("create", f"--size={size_mb}M", image)
@@ -141,12 +144,13 @@ class Cluster:
             await self._rbd("snap", "rm", "--no-progress", snapshot)
 
     async def copy(self, source: str, image: str) -> None:
-        """Create an independent copy of an image or a snapshot.
+        """Create an independent, sparse copy of an image or a snapshot, without its metadata.
 
         ``rbd copy`` will not do: from a clone's snapshot, Ceph 16 silently leaves out the objects
         that only the parent has.
         """
-        await self.create(image, await self.size_mb(source))
+        # The exact size: a GPT's second header must stay in the last sector.
+        await self._rbd("create", f"--size={await self._size_bytes(source)}B", image)
         await self.upload(self.qemu_name(source), "raw", image)
 
     async def upload(self, path: str, disk_format: str, image: str) -> None:
@@ -164,8 +168,8 @@ class Cluster:
 
     async def overwrite(self, image: str, snapshot: str) -> None:
         """Give an image the content and size of another image's snapshot."""
-        size = (await self._query("rbd", "info", snapshot))["size"]
-        if (await self._query("rbd", "info", image))["size"] != size:
+        size = await self._size_bytes(snapshot)
+        if await self._size_bytes(image) != size:
             options = ("--no-progress", "--allow-shrink", f"--size={size}B")
             await self._rbd("resize", *options, image, seconds=None)
         await self._convert("-f", "raw", self.qemu_name(snapshot), self.qemu_name(image))
