@@ -139,8 +139,8 @@ class _Capture:
     async def copy(self) -> None:
         """Copy the disks to the staging directory, and store their size in the journal.
 
-        If the order asks for a freeze, it lasts only while the new checkpoints are added and
-        libvirt's job starts.
+        Any freeze or pause lasts only while the new checkpoints are added, libvirt's job starts,
+        and the firmware's state is read.
         """
         attempt = self._attempt
         others = {disk: path for disk, path in self._copies.items() if not disk.open_file}

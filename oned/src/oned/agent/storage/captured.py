@@ -12,7 +12,7 @@ from oned.agent.protocol import Location
 from oned.agent.storage import disks
 
 SUFFIX = ".part-captured"
-"""Added to a disk's path, it names that file, which is thus deleted like any unfinished copy."""
+"""Appended to a disk's path to name its capture, which is thus deleted like an unfinished copy."""
 
 LOST = "The captured disks are gone, as after a host failure. Copy the VM again"
 

@@ -1,4 +1,7 @@
-"""The operations of a storage backend on the data of one disk or image."""
+"""The operations of a storage backend on the data of one disk or image.
+
+A *capture* is a temporary snapshot or file with a running guest's disk as it was at one instant.
+"""
 
 from __future__ import annotations
 
@@ -68,15 +71,16 @@ class Content(Protocol):
         """
 
     def capturing(self, guest: Guest) -> AbstractAsyncContextManager[tuple[Capturable, str]]:
-        """Hold any lock that capturing a running guest's disk needs, so that no pause waits for it.
+        """Yield a running guest's disk, and the path to which QEMU is to copy it.
 
-        Yield the disk, and the path for QEMU's copy of it, or "" if it takes ``EXPORT_SNAPSHOT``.
+        The path is "" if ``EXPORT_SNAPSHOT`` captures the disk instead. Any lock that the capture
+        needs is held during the block, so that a paused guest never waits for one.
         """
 
     async def export_captured(self, image: Location) -> None:
-        """Copy the capture to the new standalone ``image``, unless that exists, and delete it.
+        """Create the standalone ``image`` from the capture, and delete the capture.
 
-        Raises ``Failed`` if both are missing.
+        An existing image is kept. Raises ``Failed`` if both are missing.
         """
 
     async def settle(self) -> None:

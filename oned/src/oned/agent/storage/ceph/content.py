@@ -84,7 +84,7 @@ class RbdContent:
         yield TrackedRbd(self._attempt, self._location), ""
 
     async def export_captured(self, image: Location) -> None:
-        """Copy the capture's snapshot to a new image, unless that exists, and delete the former."""
+        """Create ``image`` from the captured snapshot if it is missing, and delete the snapshot."""
         source = f"{self._name}@{EXPORT}"
         await self._attempt.say(f"Copying {source}")
         await RbdImage(self._attempt, image).publish(partial(self._cluster.copy, source))

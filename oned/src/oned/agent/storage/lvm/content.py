@@ -141,9 +141,9 @@ class LvmContent:
                 yield backups.track(handle, guest.uuid, guest.device), path
 
     async def export_captured(self, image: Location) -> None:
-        """Copy the capture to a new volume or raw file, unless that exists, and delete the former.
+        """Create the volume or raw file ``image`` from the capture, and delete the capture.
 
-        Raises ``Failed`` if both are missing.
+        An existing image is kept. Raises ``Failed`` if both are missing.
         """
         handle = self._handle
         path = self._scratch + captured.SUFFIX

@@ -65,7 +65,7 @@ def description(call: Call, vm: Vm) -> str:
 
 
 def decrypt_description(call: Call, vm_id: int, text: str, substitute: str) -> str:
-    """Reverse ``description``.
+    """Return ``text``, a VM's XML from a backup, with its console's password decrypted.
 
     A password that no key decrypts becomes ``substitute``, and the caller gets a warning.
     """
@@ -82,7 +82,7 @@ def decrypt_description(call: Call, vm_id: int, text: str, substitute: str) -> s
 
 
 def _one_keys(call: Call, *, encrypts: bool) -> tuple[bytes, ...]:
-    """Return the zone's key to encrypt with, or all keys to try for decryption. It may be none.
+    """Return the zone's key to encrypt with, or all keys to try for decryption; () if none.
 
     The latter include this server's own, since a backup may be newer than a restored database.
     """

@@ -15,7 +15,7 @@ _PAUSE = "To capture all disks at one instant, the guest is paused for about a s
 
 
 def notes(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> list[str]:
-    """Return a sentence if a backup cannot capture a running guest's ``disks`` with one command."""
+    """Return a warning if a backup pauses the guest, or copies ``disks`` at different moments."""
     is_separate = any(backends.of_disk(disk).captures_separately for disk in disks)
     if vm.lifecycle_state is not State.RUNNING or len(disks) <= 1 or not is_separate:
         return []
@@ -25,7 +25,7 @@ def notes(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> list[str]
 
 
 def notes_on_copy(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> list[str]:
-    """Return a sentence if a clone cannot capture a running guest's ``disks`` with one command.
+    """Return a warning if a clone pauses the guest, or copies ``disks`` at different moments.
 
     Unlike a backup, it takes a snapshot of every Ceph or LVM volume that can have one.
     """
@@ -35,8 +35,3 @@ def notes_on_copy(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> l
         return ["Until the zone's upgrade is complete, the disks are copied at different moments."]
     outside = (disk for disk in disks if not volumes.is_in_directory(disk))
     return [_PAUSE] if any(backends.of_disk(disk).can_snapshot for disk in outside) else []
-
-
-def warn(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> None:
-    """Add the ``notes`` on capturing ``disks`` to the call's warnings."""
-    call.warn(*notes(call, vm, disks))
