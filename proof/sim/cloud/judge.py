@@ -117,7 +117,7 @@ class Judge(Observer):
         """Its host has really failed, so it may end in its failure state."""
         if vm := self.vm_of(order):
             states = FAILURE_STATES.get(order["work"]["action"], ())
-            if order["work"].get("verb") == "load" or order["work"].get("is_paused"):
+            if order["work"].get("verb") in ("adapt", "load") or order["work"].get("is_paused"):
                 # The guest has not run on that host, so the VM must end as it began.
                 is_resume = self.tables.step_of(vm).kind == "deploy-stopped"
                 states = ("STOPPED",) if is_resume else ()

@@ -19,7 +19,7 @@ from oned.agent.storage import disks, vm_files
 
 
 async def run(attempt: Attempt, work: Checkpoint) -> Result:
-    """Save, load, restore or discard a guest, or clean up after an interruption, by ``verb``.
+    """Save, adapt, load, restore or discard a checkpoint, or clean up after an interruption.
 
     The clean-up resumes a domain that exists, and otherwise keeps only a complete checkpoint.
     ``saved`` in the result's details says whether the VM now has a checkpoint.
@@ -30,8 +30,11 @@ async def run(attempt: Attempt, work: Checkpoint) -> Result:
     system = attempt.system
     machine = work["machine"]
     store = storage.of(attempt, machine)
-    await (store.activate() if work["verb"] in ("load", "restore") else store.require())
+    await (store.activate() if work["verb"] in ("adapt", "load", "restore") else store.require())
     path = store.path(CHECKPOINT)
+    if work["verb"] == "adapt":
+        await target.adapt_checkpoint(attempt, path, work["former_directory"], work["port"])
+        return {"outcome": "done"}
     if work["verb"] == "load":
         return await _load(attempt, work, path)
     if work["verb"] == "discard":

@@ -6,7 +6,7 @@ from typing import Literal, TypedDict
 
 from oned.agent.protocol import CommandStatus, Machine
 
-CheckpointVerb = Literal["save", "restore", "inspect", "load", "discard"]
+CheckpointVerb = Literal["save", "restore", "inspect", "adapt", "load", "discard"]
 
 OUTPUT_BYTES = 32 * 1024
 """The limit for each of a command's stdout and stderr, which are stored in the VM."""
@@ -63,8 +63,9 @@ class Checkpoint(_CheckpointOptions):
     ``inspect`` only completes an interrupted save or restore. In the result's details, ``saved``
     says whether the VM has a checkpoint.
 
-    ``load`` adapts a checkpoint from ``former_directory`` to this host and the console's ``port``
-    (0 if unchanged), starts the domain paused, and keeps the checkpoint. ``discard`` deletes both.
+    ``adapt`` rewrites a checkpoint from ``former_directory`` for this host and the console's
+    ``port`` (0 if unchanged). ``load`` also starts the domain paused, and keeps the checkpoint.
+    ``discard`` destroys the domain and deletes the checkpoint.
     """
 
     action: Literal["checkpoint"]

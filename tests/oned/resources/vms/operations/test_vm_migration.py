@@ -11,6 +11,7 @@ from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.reactions import results
+from oned.resources.vms.lifecycle import Role, engine, store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
@@ -129,7 +130,8 @@ def test_a_stopped_vm_stays_stopped(zone, action, state):
     zone.call("vm.action", action, 0)
     zone.run()
     zone.migrate(host=0, datastore=100, live=True)
-    assert zone.run() == "receive@old receive@old adopt@old vacate@old"
+    adapt = " adapt@old" if action == "suspend" else ""
+    assert zone.run() == f"receive@old receive@old{adapt} adopt@old vacate@old"
     assert (zone.where(), zone.booked()) == ((state, "old"), [100, 0])
     assert Vm.load(zone.known, 0).current_history.ds_id == 100
 
@@ -245,6 +247,40 @@ def test_shared_storage_is_taken_back_only_after_the_target_has_released_it(zone
     assert zone.work()["machine"]["epoch"] > epoch
     assert zone.run() == "adopt@old restore@old release@new"
     assert zone.where(vm) == ("RUNNING", "old")
+
+
+@pytest.mark.parametrize(
+    ("datastore", "outcome", "rest", "host"),
+    [
+        (0, "done", "adopt@new release@old vacate@old", "new"),
+        (0, "failed", "release@new discard@new", "old"),
+        (101, "failed", "release@new adopt@old release@new", "old"),
+    ],
+)
+def test_a_suspended_vm_moves_only_if_its_checkpoint_is_adapted(
+    zone, datastore, outcome, rest, host
+):
+    zone.call("vm.action", "suspend", vm := zone.deploy(datastore=datastore))
+    zone.run()
+    zone.migrate(vm=vm)
+    zone.run(2)
+    assert zone.where(vm) == ("PROLOG_MIGRATE_SUSPEND", "old")
+    assert zone.answer(outcome, running=False) == "adapt@new"
+    assert (zone.run(), zone.where(vm)) == (rest, ("SUSPENDED", host))
+    assert ("the VM stays where it was" in zone.error(vm)) == (host == "old")
+
+
+def test_a_vm_can_be_deleted_after_its_fenced_target_took_the_storage(zone):
+    zone.migrate(vm=(vm := zone.deploy(datastore=101)))
+    zone.run(3)
+    epoch = zone.work()["machine"]["epoch"]
+    zone.call("vm.recover", vm, DELETE)
+    assert zone.answer() == "release@old"
+    with zone.known.draft() as draft, store.editing(draft, draft.edit(Vm, vm)) as run:
+        engine.redirect(run, {Role.TARGET}, is_portable=True, restarts=False)
+    assert zone.answer() == "release@old"
+    assert zone.work()["action"] == "delete"
+    assert zone.work()["machine"]["epoch"] > epoch
 
 
 def test_a_guest_that_may_have_run_on_the_target_never_returns(zone):

@@ -9,7 +9,8 @@ A *checkpoint* is a file with the guest's memory. To *give up* the migration is 
 its source, and clean up the target. A *fenced* host has been forced off.
 
 The target *loads* a stopped guest, paused, before the *handover* makes it the VM's host. Until then
-the guest has written nothing, so any failure gives up. Afterwards the VM never returns.
+the guest has written nothing, so any failure gives up. Afterwards the VM never returns. For a
+suspended VM, loading only adapts the checkpoint to the target.
 """
 
 from __future__ import annotations
@@ -148,7 +149,7 @@ class Migrate(Move):
 
     @copy.result
     def copied(self, run: Run, result: Result) -> Next:
-        """Continue with ``load`` if the guest was running, or else hand over and ``adopt``.
+        """Continue with ``load`` unless the VM was off. In that case, hand over and ``adopt``.
 
         After an error, give up. An older zone level never loads, and fails after an error.
         """
@@ -158,7 +159,7 @@ class Migrate(Move):
                 return FAIL
             _explain(run, "copy the VM's files")
             return self.leave(run)
-        if is_current and run.began_in is State.RUNNING:
+        if is_current and run.began_in is not State.POWEROFF:
             return self.load
         self.hand_over(run)
         return self.adopt
@@ -170,9 +171,9 @@ class Migrate(Move):
         run.vm.current_history.pstime = self.copy_began
         run.stamp("petime")
 
-    @step(State.PROLOG_MIGRATE, on=Role.TARGET, seconds=COPY_SECONDS)
+    @step(_COPYING, on=Role.TARGET, seconds=COPY_SECONDS)
     def load(self, run: Run) -> Work:
-        """The target starts the domain of a guest that was running, paused."""
+        """The target starts the guest paused, or only adapts the checkpoint of a suspended one."""
         self.loads += 1
         if not self.has_checkpoint:
             return loading.for_boot(run)
@@ -180,14 +181,19 @@ class Migrate(Move):
         if self.loads > 1:  # An earlier attempt may have written another port.
             port = run.placement(Role.TARGET).port
         former = orders.machine(run, Role.HOME)["directory"]
-        return loading.from_checkpoint(run, Role.TARGET, former, port)
+        order = loading.from_checkpoint(run, Role.TARGET, former, port)
+        return {**order, "verb": "adapt"} if run.began_in is State.SUSPENDED else order
 
     @load.result
     def loaded(self, run: Run, result: Result) -> Next:
-        """Hand the VM over, and return the step that lets its guest run. Give up after an error.
+        """Hand the VM over, and continue with unpausing or ``adopt``. Give up after an error.
 
         If only the console's port was in use, repeat the step with another.
         """
+        is_suspended = run.began_in is State.SUSPENDED
+        if is_suspended and result["outcome"] == "done":
+            self.hand_over(run)
+            return self.adopt
         if loading.has_succeeded(result):
             self.hand_over(run)
             run.stamp("rstime")
@@ -198,7 +204,7 @@ class Migrate(Move):
         may_retry = run.spans_hosts and self.loads <= loading.PORT_CHANGES_MAX
         if may_retry and power.avoid_busy_port(run, Role.TARGET):
             return self.load
-        _explain(run, "start the guest")
+        _explain(run, "take over the saved memory" if is_suspended else "start the guest")
         return self._withdraw(run)
 
     def _withdraw(self, run: Run) -> Next:
@@ -211,7 +217,7 @@ class Migrate(Move):
         must_wait = (self.takes_back or not run.spans_hosts) and not self.evicts
         return self.unload if must_wait else self.leave(run)
 
-    @step(State.PROLOG_MIGRATE, on=Role.TARGET, fails_to=State.PROLOG_MIGRATE_FAILURE)
+    @step(_COPYING, on=Role.TARGET, fails_to=_NOT_COPIED)
     def unload(self, run: Run) -> Work:
         """If `load` fails, the target destroys its domain, and releases shared storage."""
         return run.control("release", Role.TARGET)
@@ -221,9 +227,9 @@ class Migrate(Move):
         """Give up the migration if the target's domain is gone, and otherwise fail."""
         return self.leave(run) if teardown.is_confirmed(result) else FAIL
 
-    @step(State.PROLOG_MIGRATE, seconds=COPY_SECONDS)
+    @step(_COPYING, seconds=COPY_SECONDS)
     def take_back(self, run: Run) -> Work:
-        """The source then takes over that storage again."""
+        """After a failed `load`, the source takes over shared storage again."""
         port = run.placement(Role.HOME).port
         if self.evicts:
             return {**work.take_over(run.call, run.vm, port), "disks": None}
@@ -232,7 +238,7 @@ class Migrate(Move):
 
     @take_back.result
     def taken_back(self, run: Run, _result: Result) -> Next:
-        """Return the step that starts the guest, even after an error: it checks the storage too."""
+        """Continue with ``finish``, even after an error: the next start activates storage too."""
         self.takes_back = False
         return self.finish(run)
 
@@ -243,7 +249,7 @@ class Migrate(Move):
 
     @step(State.BOOT)
     def unpause_boot(self, run: Run) -> Work:
-        """With --poff or --poff-hard, it lets the guest boot instead."""
+        """With --poff or --poff-hard, the target lets the paused guest boot."""
         return suspend.checkpoint(run.call, run.vm, "inspect")
 
     @unpause.result

@@ -21,6 +21,7 @@ from oned.resources.vms.backups import rows as backups
 from oned.resources.vms.definition import spec
 from oned.resources.vms.lifecycle import COMMIT, FAIL, Next, Operation, Role, Run, engine, step
 from oned.resources.vms.model import Vm
+from oned.resources.vms.steps import loading
 from oned.resources.vms.steps.migration import orders
 from oned.resources.vms.steps.snapshots import records
 from oned.template import Vector
@@ -114,6 +115,8 @@ class Teardown(Operation):
         (other,) = set(_roles(run)) - {Role.HOME}
         if other in fenced:
             self.evicts = run.call.has(Level.FITNESS)
+            if self.role is Role.TARGET and run.call.has(loading.LEVEL):
+                loading.renew_home(run)  # The target may have taken over shared storage.
             return self._retire(run, other, run.control("release", other))
         if not is_portable:
             return None
