@@ -54,6 +54,7 @@ VARIANTS = (
 
 _IDS = {"datastores": 100, "groups": 1}
 _TEMPLATE = "NAME=small CPU=0.1 MEMORY=128 DISK=[IMAGE_ID=0] NIC=[NETWORK_ID=0]"
+_BACKUP_JOB = f'NAME=nightly BACKUP_VMS="{",".join(map(str, range(50)))}"'
 _ROUTES = "import('./routes.js').then((it) => Object.keys(it.PAGES))"
 _STOPWATCH = """window.appeared = new Promise((resolve) => new MutationObserver(() => {
   const main = document.querySelector("main[aria-busy=false]");
@@ -217,6 +218,8 @@ def main() -> None:
                 _fill(zone, asked.vms)
             if not Leader(zone).select("count(*) FROM template_pool"):
                 _complete(zone)
+            if not Leader(zone).select("count(*) FROM backupjob_pool"):
+                Leader(zone).calls("backupjob.allocate", [(_BACKUP_JOB,)])
             table = run(zone)
         finally:
             zone.stop()
