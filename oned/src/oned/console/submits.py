@@ -119,7 +119,7 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
 
     It has the ``id`` that the API answered and ``notes``, or else an ``error`` and its ``field``.
 
-    ``at_best`` is the status to show instead of "done", if the first call's end is not the form's.
+    ``at_best`` replaces the status "done" if a follow-up call failed, or began untracked work.
 
     With an error, ``is_unknown`` says that the form may have been carried out nevertheless, and
     ``can_retry`` that the page should send it again.

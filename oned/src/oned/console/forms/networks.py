@@ -318,10 +318,9 @@ class EditNetwork(Form):
             if name != "GATEWAY6" or has_ip6 or current.get(name):
                 yield Field(name, label, declared(NETWORK, name), current.get(name))
         yield replace(_DNS, default=current.get("DNS"))
-        if self.viewer.caller.is_admin and self.network.vn_mad in drivers.DRIVERS.keys() - {
-            "dummy"
-        }:
-            yield _uplink_field(drivers.DRIVERS[self.network.vn_mad], self.network.phydev)
+        vn_mad = self.network.vn_mad
+        if self.viewer.caller.is_admin and vn_mad in drivers.DRIVERS and vn_mad != "dummy":
+            yield _uplink_field(drivers.DRIVERS[vn_mad], self.network.phydev)
         driver = summaries.driver(network)
         if filtering.is_on_switch(driver) and self.viewer.caller.is_admin:
             yield Field(

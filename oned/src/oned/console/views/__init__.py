@@ -11,6 +11,7 @@ in a list, and a list's *groups* are the states or types by which it can be filt
   objects.
 - ``overview`` is the start page, and ``zone`` shows the servers.
 - ``activity`` shows past events, and ``operations`` the work in progress.
+- ``task_progress`` follows the work that a call began, and ``failed_tasks`` lists its failures.
 - ``availability`` shows which VMs would survive their host.
 - ``backups`` shows backup jobs, and which VMs have no recent backup.
 - ``graphs`` shows monitoring data, and ``cost`` the monthly bills.
