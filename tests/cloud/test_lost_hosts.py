@@ -70,7 +70,7 @@ class Site:
         assert all(it.has_power() for it in self.lab.hosts)
         assert all(it.is_running for it in self.lab.runs())
         logs = (it.log.read_text() for it in self.zone.local.servers.values())
-        assert not any("out of service" in it for it in logs)
+        assert not any("fence_state" in it for it in logs)
 
 
 @pytest.fixture(scope="module")

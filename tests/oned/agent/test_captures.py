@@ -61,8 +61,9 @@ class BusyGuest:
             if self.changes_variables:
                 self.node.files.put(f"{self.vm.directory}/nvram", str(self.writes).encode())
 
-    def order(self, action):
-        return self._with_volumes(self.vm.order(action, copies=self.copies, variables_file="nvram"))
+    def order(self, action, *, is_live=True):
+        order = self.vm.order(action, copies=self.copies, variables_file="nvram", is_live=is_live)
+        return self._with_volumes(order)
 
     def copied_writes(self):
         return {self.pair.writes(copy["image"]["path"]) for copy in self.copies}
@@ -93,6 +94,11 @@ async def test_disks_are_of_one_instant_and_only_snapshots_cost_a_pause(guest):
     assert bool(guest.node.halts_and_resumes) == (is_outside(backend) and backend.can_snapshot)
     assert not guest.node.halted
     assert ".part-" not in str(guest.node.files.names(guest.vm.directory))
+
+
+async def test_a_guest_that_should_be_off_is_not_copied(guest):
+    result = await send(guest.host, guest.order("capture-disks", is_live=False))
+    assert (result["outcome"], result["message"]) == ("failed", "The guest is running")
 
 
 async def test_variables_that_keep_changing_are_of_the_same_instant(guest):

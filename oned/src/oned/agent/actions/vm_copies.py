@@ -24,14 +24,14 @@ from oned.agent.storage.guest import Guest
 async def _capture(attempt: Attempt, work: CopyDisks) -> Result:
     """Capture the disks that a guest writes to, and return a result with the UEFI variables.
 
-    Raises ``Failed`` if that guest has stopped since the order was written.
+    Raises ``Failed`` if that guest has stopped or started since the order was written.
     """
     is_live = await machines.is_running(attempt.system, work["machine"])
     instant = _instant(attempt, work, is_live=is_live)
     if attempt.noted("variables") is None:
         await instant.settle()
-        if not is_live and any(copy["device"] for copy in work["copies"]):
-            raise Failed("The guest has stopped")
+        if is_live != work["is_live"]:
+            raise Failed(f"The guest {'is running' if is_live else 'has stopped'}")
         name = work["variables_file"]
         async with AsyncExitStack() as stack:
             paths = await _prepare(attempt, work, stack)

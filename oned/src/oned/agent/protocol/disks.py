@@ -76,12 +76,15 @@ class CopyDisks(TypedDict):
                      ``variables_file``, or [] if that is unnamed or not in the VM's directory
     export-disks     create the images, and delete the captures
     discard-exports  clean up after either was interrupted
+
+    The capture fails unless ``is_live`` says rightly whether the guest runs.
     """
 
     action: CopyVerb
     machine: Machine
     copies: list[DiskCopy]
     variables_file: str
+    is_live: bool
 
 
 class ChangeImage(TypedDict):

@@ -7,6 +7,8 @@ from lxml import etree
 
 from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
+from oned.resources.vms.machine.booted import _store
+from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import Known
 from tests.oned.resources.support.scheduling_zone import Zone, parse
 
@@ -156,6 +158,16 @@ def test_a_checkpoint_stays_away_from_older_hosts(zone):
         zone.call("vm.deploy", 0, OLD, False, -1, "")
     act(zone, "resume")
     assert [bool(reason) for reason in zone.why(0)] == [True, False, True]
+
+
+def test_a_stopped_guest_without_a_record_keeps_the_cpu_of_its_former_host(zone):
+    zone.deploy("CPU_MODEL=[MODEL=host-passthrough]", host=OLD)
+    act(zone, "stop")
+    cpu = booted(zone)
+    with zone.known.draft() as draft:
+        _store(draft.edit(Vm, 0), "BOOTED_CPU", "")
+    zone.call("vm.deploy", 0, NEW, False, -1, "")
+    assert booted(zone) == cpu != ""
 
 
 @pytest.mark.parametrize("is_fenced", [False, True])

@@ -11,7 +11,7 @@ from oned.resources.datastores import backends
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import volumes
 
-_PAUSE = "To capture all disks at one instant, the guest is paused for about a second for each."
+_PAUSE = "To capture all disks at one instant, the guest is paused for a few seconds."
 
 
 def notes(call: Call, vm: Vm, disks: Collection[Mapping[str, str]]) -> list[str]:

@@ -34,6 +34,12 @@ def record_cpu(call: Call, vm: Vm, cpu: cpus.Cpu | None = None) -> None:
         _store(vm, hardware.BOOTED_CPU, cpus.at_home(call, vm, cpu).format())
 
 
+def keep_cpu(call: Call, vm: Vm) -> None:
+    """Set a missing OS/BOOTED_CPU from the VM's last host, before the VM gets another."""
+    if hardware.BOOTED_CPU not in hardware.section(vm, "OS"):
+        record_cpu(call, vm)
+
+
 def _store(vm: Vm, key: str, value: str) -> None:
     """Set an item of the VM's OS, or remove it if ``value`` is empty."""
     if value:

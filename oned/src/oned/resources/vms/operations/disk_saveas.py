@@ -118,6 +118,7 @@ class SaveDiskAs(DiskChange):
             machine=work.machine(call, run.vm),
             copies=copies,
             variables_file=firmware.variables_file(run.vm),
+            is_live=run.began_in is State.RUNNING,
         )
 
     @step(_STATE, seconds=COPY_SECONDS)

@@ -31,6 +31,7 @@ from oned.resources.vms.lifecycle import (
     step,
     work,
 )
+from oned.resources.vms.machine import booted
 from oned.resources.vms.operations import suspend
 from oned.resources.vms.steps import loading, power, storage
 from oned.resources.vms.storage import stored_files
@@ -79,6 +80,8 @@ class _Return(Operation):
         ):
             raise action_error(reason)
         self.has_checkpoint = stored_files.has_memory(vm)
+        if self.has_checkpoint:
+            booted.keep_cpu(call, vm)
         self.former_directory = work.machine(call, vm)["directory"]
         run.revise(run.placement(Role.HOME)._replace(role=Role.SOURCE.value))
         run.place(Role.HOME, host, datastore)
