@@ -41,7 +41,7 @@ CHARACTERS_MAX = 256 * 1024
 """The limits for one Raft entry. Only its last row may exceed the limit on characters."""
 
 COLUMNS: dict[type[PoolObject], tuple[str, ...]] = {
-    User: ("uid", "user_oid"),
+    User: ("uid", "user_oid", "owner", "restorer"),
     Group: ("gid", "egid", "group_oid"),
 }
 """The names of the columns that refer to an account, in every local table."""
