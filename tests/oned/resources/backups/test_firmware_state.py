@@ -12,6 +12,7 @@ from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
+from oned.resources.federation import renumbering
 from oned.resources.reactions import results
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.backup_zone import VAULT, Backups, text
@@ -105,6 +106,14 @@ def test_a_single_disk_gets_no_tpm_and_a_deleted_image_leaves_none(zone):
     zone.admin("image.delete", image, False)
     zone.finish()
     assert zone.rows("SELECT image FROM image_tpms") == []
+
+
+def test_a_restored_tpm_follows_its_renumbered_owner(zone):
+    restore(zone)
+    move = renumbering.Move(is_user=True, name="alice", new_id=77, new_name="al", source=ALICE.uid)
+    with zone.draft() as draft:
+        assert renumbering.advance(draft, move) is None
+    assert zone.rows("SELECT owner, restorer FROM image_tpms") == [(77, 77)]
 
 
 def test_a_replaced_key_still_opens_the_tpm_and_the_password(zone):

@@ -31,6 +31,7 @@ from oned.model.pools.reference_sets import REFERENCES, Reference
 from oned.model.tables import rows
 from oned.model.tables.attached import Attached
 from oned.model.tables.entry import Reader, Row
+from oned.model.tables.levels import Level
 from oned.model.tables.table import DECLARED, Table
 from oned.resources.usage.accounting.showback import IMPORTED
 from oned.resources.vms.history.ledger import LEDGER
@@ -149,20 +150,21 @@ def _places(move: Move) -> list[_Place]:
     """Return the steps of a move in order. Each is a function that rewrites one table.
 
     A group's members come before its objects, because they create new objects in their group.
-    Quotas come early too.
+    Quotas come early too. Newer tables come last, so that ``Move.place`` means the same to 0.5.
     """
     steps: list[_Place] = [] if move.is_user else [_members]
+    newer: list[_Place] = []
     if move.source != move.new_id:
         steps.append(partial(_rows, USAGE, "owner_id"))
-        steps += [
-            partial(_rows, table, column)
-            for _, table in sorted(
-                DECLARED.items(), key=lambda item: (item[0] in _WITH_OWNER, item[0])
+        for table in sorted(
+            DECLARED.values(), key=lambda table: (table.name in _WITH_OWNER, table.name)
+        ):
+            (newer if table.level >= Level.SHARED_FAULTS else steps).extend(
+                partial(_rows, table, column)
+                for column in COLUMNS[move.model]
+                if column in table.columns and not table.shared
             )
-            for column in COLUMNS[move.model]
-            if column in table.columns and not table.shared
-        ]
-    return [*steps, *(partial(_objects, model) for model in _local_models())]
+    return [*steps, *(partial(_objects, model) for model in _local_models()), *newer]
 
 
 def _members(draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
@@ -187,10 +189,16 @@ def _rows(table: Table[Any], column: str, draft: Draft, move: Move) -> Iterator[
 
     No cursor is needed, because a rewritten row no longer matches.
     """
+    if not draft.call.has(table.level):
+        return
     holder = f" AND holder = '{_QUOTAS[move.model]}'" if table is USAGE else ""
     sql = f"SELECT {', '.join(table.columns)} FROM {table.name} WHERE {column} = ?{holder} LIMIT ?"
     for row in draft.call.reader.rows(*rows.search(table.name, sql)(move.source, ROWS_MAX)):
-        values = dict(zip(table.columns, row, strict=True)) | {column: move.new_id}
+        values = dict(zip(table.columns, row, strict=True))
+        # The query does not see what an earlier step of this draft wrote to another column.
+        for name in {column, *COLUMNS[move.model]} & values.keys():
+            if values[name] == move.source:
+                values[name] = move.new_id
         id_in, name_in = _IN_OBJECTS[move.model]
         if name_in in values:
             values[name_in] = move.new_name
