@@ -22,7 +22,7 @@ def test_forms_show_keys_traffic_and_owners(demo, visit):
     uid = demo.call("user.allocate", "emil", "secret", "core", [1])
     demo.call("user.update", uid, f'SSH_PUBLIC_KEY="{key("emil")}"', 1)
     addresses = "AR=[TYPE=IP4, IP=192.0.2.10, SIZE=20]"
-    network = demo.call("vn.allocate", f"NAME=office VN_MAD=fw BRIDGE=br9 {addresses}", -1)
+    network = demo.call("vn.allocate", f"NAME=staff VN_MAD=fw BRIDGE=br9 {addresses}", -1)
     text = f"""NAME=demo-server CPU=0.1 MEMORY=64 DISK=[IMAGE_ID=0] NIC=[NETWORK_ID={network}]
         CONTEXT=[NETWORK=YES, SSH_PUBLIC_KEY="{key("dana")}"]"""
     template = demo.call("template.allocate", text, session="emil:secret")
@@ -60,7 +60,7 @@ def test_forms_show_keys_traffic_and_owners(demo, visit):
 
     emil.page.get_by_role("link", name="Hardware").click()
     emil.button("Attach NIC").click()
-    emil.answer("Network", "office", dialog)
+    emil.answer("Network", "staff", dialog)
     expect(dialog.get_by_text("TCP 22 from anywhere")).to_have_count(2)
     check("nic")
     add_group(dialog)

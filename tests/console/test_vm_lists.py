@@ -84,7 +84,7 @@ def test_the_busiest_vms_are_found_on_a_follower_and_migrated(demo, visit):
 def test_a_vm_is_found_and_shared_with_a_colleague(demo, visit):
     for name in ("dana", "emil"):
         demo.call("user.allocate", name, "secret", "core", [1])
-    text = "NAME=office VN_MAD=bridge AR=[TYPE=IP4, IP=10.9.0.1, SIZE=40]"
+    text = "NAME=staff VN_MAD=bridge AR=[TYPE=IP4, IP=10.9.0.1, SIZE=40]"
     nic = f"NETWORK_ID={demo.call('vn.allocate', text, -1)}"
     wiki = demo.run_vm("wiki", "dana:secret", f"NIC=[{nic}, IP=10.9.0.2]")
     demo.run_vm("team-docs", "dana:secret", f"NIC=[{nic}, IP=10.9.0.21]")
