@@ -10,7 +10,7 @@ handler validates it, first in a *dry run* that commits nothing. Before the subm
 - ``results`` describes the VMs and templates that it would leave, and ``exposure`` their traffic.
 - ``common``, ``owners`` and ``sharing`` have forms for several kinds of objects.
 - ``dependencies``, ``flushes`` and ``subnets`` support the forms for sharing, hosts and networks.
-- ``migration_plans`` previews the migration of several VMs.
+- ``migration_plans`` previews the migration of several VMs, to the hosts from ``targets``.
 - ``user_schedules`` names the schedules that stop with an account.
 - ``availability`` has the forms for fence devices and restart policies.
 - The ``vm_*`` modules are about VMs, and each other module has the forms for the objects in its

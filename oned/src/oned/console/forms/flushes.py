@@ -5,15 +5,14 @@ from __future__ import annotations
 import math
 
 from oned.console import messages
+from oned.console.forms.targets import load_offers
 from oned.console.names import Names
 from oned.console.viewer import Viewer
 from oned.model import activation
 from oned.model.calls import wording
 from oned.model.calls.failures import Failure
-from oned.resources.datastores.model import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms.scheduler.flushing import Simulation
-from oned.resources.vms.scheduler.offers import Offers, stored_ids
 from oned.transactions.fair_scheduling import pause
 
 EXAMINED_MAX = 1000
@@ -52,13 +51,8 @@ async def _simulate(
     vm_ids = sorted(call.load(Host, host_id).vms)[:EXAMINED_MAX]
     if viewer.services.phase is not activation.Phase.ACTIVE:
         return dict.fromkeys(vm_ids, activation.refusal(call.reader).reason), len(vm_ids)
-    offers = Offers()
+    offers = await load_offers(viewer, only_permitted=False)
     reasons = {}
-    for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
-        offers.put_datastore(store.oid, store)
-    for oid in stored_ids(call, Host.KIND):
-        offers.put_host(oid, Host.load(call.reader, oid))
-        await pause()
     simulation = Simulation(viewer.call(), host_id, offers)
     for examined, oid in enumerate(vm_ids, 1):
         try:

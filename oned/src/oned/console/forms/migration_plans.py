@@ -12,20 +12,19 @@ from oned.console import messages
 from oned.console.forms import dry_runs
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused
+from oned.console.forms.targets import load_offers
 from oned.console.viewer import Viewer
 from oned.console.views.base import Json
 from oned.model.access.permissions import Right
-from oned.model.calls import access, wording
+from oned.model.calls import wording
 from oned.model.calls.failures import Failure, action_error
 from oned.model.vm_states import State
-from oned.resources.datastores.model import Datastore
-from oned.resources.hosts.model import Host
 from oned.resources.vms import lifecycle
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import choice, demands, rescheduling
-from oned.resources.vms.scheduler.offers import Offers, stored_ids
+from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening, requirements
 from oned.template import types
 from oned.transactions.fair_scheduling import pause
@@ -44,7 +43,7 @@ async def describe(viewer: Viewer, ids: Sequence[int], typed: Mapping[str, str])
 
     Raises ``Refused`` if an answer is invalid.
     """
-    offers = await _load_offers(viewer)
+    offers = await load_offers(viewer, only_permitted=True)
     hosts = sorted(offers.hosts.values(), key=lambda host: host.name)
     options = [Option("", "Chosen by the scheduler")]
     options += [Option(str(host.oid), host.name) for host in hosts]
@@ -64,20 +63,6 @@ async def describe(viewer: Viewer, ids: Sequence[int], typed: Mapping[str, str])
             previews[str(oid)] = {"refusal": {"text": reason}}
         await pause()
     return {"fields": [field.describe() for field in fields], "previews": previews}
-
-
-async def _load_offers(viewer: Viewer) -> Offers:
-    """Return the system datastores, and the enabled hosts to which the user may migrate VMs."""
-    call = viewer.call()
-    offers = Offers()
-    for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
-        offers.put_datastore(store.oid, store)
-    for oid in stored_ids(call, Host.KIND):
-        host = Host.load(call.reader, oid)
-        if host and call.may(access.needs(Right.MANAGE, host, Host.KIND)):
-            offers.put_host(oid, host)
-        await pause()
-    return offers
 
 
 class _Planner:
