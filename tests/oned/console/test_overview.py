@@ -10,7 +10,7 @@ import pytest
 import oned
 from oned.console import capacity, messages, tasks
 from oned.console.capacity import Space
-from oned.console.forms import flushes
+from oned.console.forms import flushes, targets
 from oned.model.calls import wording
 from oned.model.calls.failures import dated
 from oned.model.vm_states import State
@@ -126,7 +126,7 @@ async def test_a_preview_stops_when_its_page_gives_up(admin, add_host, monkeypat
         finally:
             stopped.set()
 
-    monkeypatch.setattr(flushes, "pause", endless_pause)
+    monkeypatch.setattr(targets, "pause", endless_pause)
     request = asyncio.create_task(describe(admin, "host-flush", await add_host("home")))
     await begun.wait()
     request.cancel()
