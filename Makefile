@@ -46,7 +46,7 @@ registry: deps # start kind without an operator, and a registry at localhost:500
 registry-down: deps # stop that registry, and delete its content
 	$(RUN) tools.envs.registry down
 
-# Testing. tests/parts.py lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
+# Testing. tests/parts lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
 test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python (PYTHON=python3.14)
 	$(RUN) tools.test $(or $(PARTS),quick)
 lint: deps ## check format, lint, types, import contracts, searches of XML, new JavaScript and generated files

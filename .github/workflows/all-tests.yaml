@@ -19,8 +19,7 @@ jobs:
         with:
           persist-credentials: false
       - id: list
-        working-directory: tests
-        run: python3 -c 'import json, parts; print("names=" + json.dumps([it.name for it in parts.SLOW]))' >> "$GITHUB_OUTPUT"
+        run: python3 -c 'import json; from tests import parts; print("names=" + json.dumps([it.name for it in parts.SLOW]))' >> "$GITHUB_OUTPUT"
 
   part:
     needs: parts

@@ -21,7 +21,7 @@ IMPORTS_TESTS = re.compile(
 
 def test_no_test_or_tool_changes_the_import_path():
     files = [file for folder in (*parts.SUITES, "tools") for file in (ROOT / folder).rglob("*.py")]
-    assert ROOT / "tests/parts.py" in files
+    assert ROOT / "tests/parts/part.py" in files
     assert [file for file in files if CHANGES_PATH.search(file.read_text())] == []
 
 

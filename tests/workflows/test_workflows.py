@@ -41,7 +41,7 @@ def test_the_schedule_lists_every_part_of_test_all(tmp_path: Path):
     step, output = jobs["parts"]["steps"][-1], tmp_path / "output"
     subprocess.run(
         ["sh", "-c", step["run"]],
-        cwd=ROOT / step["working-directory"],
+        cwd=ROOT,
         env=os.environ | {"GITHUB_OUTPUT": str(output)},
         check=True,
     )
