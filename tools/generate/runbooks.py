@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from oned.fitness import problems
 from tools import commands
 
 CONSOLE = commands.ROOT / "oned" / "src" / "oned" / "console"
@@ -48,5 +49,6 @@ def _blocks(page: str) -> Iterator[tuple[str, str | list[str]]]:
 def files() -> Iterator[tuple[Path, str]]:
     sources = [CONSOLE / "problems.py", *CONSOLE.rglob("*.js")]
     names = {it for path in sources for it in re.findall(r"OneZone[A-Z]\w+", path.read_text())}
+    names |= {problem.runbook for problem in problems.ALL.values() if problem.runbook}
     books = {name: list(_blocks((RUNBOOKS / f"{name}.md").read_text())) for name in sorted(names)}
     yield TARGET, json.dumps(books, indent=1, ensure_ascii=False) + "\n"
