@@ -205,9 +205,15 @@ def test_notes_of_the_chart_declare_a_zone_that_is_valid():
     assert manifest["kind"] == "OneZone"
 
 
-def test_readme_shows_both_ways_in_and_then_the_tests():
-    shown = [" ".join(line.split()[:2]) for line in commands(ROOT / "README.md")]
-    assert shown[:5] == ["make run", "helm install", "kubectl apply", "kubectl get", "make test"]
+def test_readme_begins_with_both_ways_in_and_the_tests():
+    assert commands(ROOT / "README.md")[:3] == ["make run", "make up", "make test"]
+
+
+def test_readme_quotes_the_measured_failover_on_kubernetes():
+    page = (ROOT / "docs/reference/performance.md").read_text()
+    medians = re.findall(r"\| (?:is killed|loses its node's link) \| \d+ of \d+ \| ([\d.]+) ", page)
+    killed, cut_off = medians
+    assert f"| {killed} s | {cut_off} s |" in (ROOT / "README.md").read_text()
 
 
 @pytest.mark.parametrize("fault", ["is killed", "dies with its machine"])

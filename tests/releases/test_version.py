@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tomllib
 import zipfile
 from pathlib import Path
@@ -10,6 +11,7 @@ import pytest
 import yaml
 from hatchling.builders.wheel import WheelBuilder
 
+from lab import history
 from oned import __version__
 from oned.model.tables.levels import LATEST
 from onezone_operator.config import Settings
@@ -17,6 +19,10 @@ from onezone_operator.reconcile.servers.upgrade import LOG_FORMATS, ZONE_LEVELS,
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "charts" / "onezone-operator"
+TAG = __version__.replace(".dev0", "-dev")
+MINOR = ".".join(__version__.split(".")[:2])
+MISNAMED = {"0.2": "0.1.0", "0.3": "0.3.0.dev0", "0.4": "0.4.0.dev0", "0.5": "0.5.0.dev0"}
+"""The releases that report another version than their own. Add none."""
 
 
 @pytest.mark.parametrize("folder", [".", "oned", "operator"])
@@ -33,11 +39,36 @@ def test_installing_the_repository_installs_both_programs():
 
 
 def test_chart_and_default_image():
-    tag = __version__.replace(".dev0", "-dev")
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
-    assert chart["version"] == chart["appVersion"] == tag
+    assert chart["version"] == chart["appVersion"] == TAG
     repository = yaml.safe_load((CHART / "values.yaml").read_text())["onedImage"]["repository"]
-    assert Settings.model_fields["oned_image"].default == f"{repository}:{tag}"
+    assert Settings.model_fields["oned_image"].default == f"{repository}:{TAG}"
+
+
+def test_the_changelog_calls_only_a_final_version_released():
+    headings = re.findall(r"^## (\d+\.\d+)(.*)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+    newest, remark = headings[0]
+    assert newest == MINOR
+    assert ("in development" in remark) == (".dev" in __version__)
+    assert {minor for minor, _ in headings} == {MINOR, *history.RELEASES}
+
+
+@pytest.mark.skipif(not history.is_available(), reason="needs the commits of the releases")
+@pytest.mark.parametrize("release", history.RELEASES)
+def test_a_recorded_release_has_its_final_version(release, tmp_path):
+    history.extract(history.RELEASES[release], tmp_path, "oned/pyproject.toml")
+    project = tomllib.loads((tmp_path / "oned/pyproject.toml").read_text())["project"]
+    assert project["version"] == MISNAMED.get(release, f"{release}.0")
+
+
+def test_the_security_policy_supports_the_latest_release():
+    latest = list(history.RELEASES)[-1] if ".dev" in __version__ else MINOR
+    assert f"latest minor version, {latest}," in (ROOT / "SECURITY.md").read_text()
+
+
+def test_the_table_of_releases_has_this_version():
+    row = f"| `{__version__}` | `{TAG}` | {LATEST:d} |"
+    assert row in (ROOT / "docs/reference/versions.md").read_text()
 
 
 def test_the_operator_knows_this_release():

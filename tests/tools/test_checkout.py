@@ -54,6 +54,14 @@ def test_a_development_version_has_the_form_of_a_chart(root: Path):
     assert checkout.check(root).version == "1.3.0-dev"
 
 
+@pytest.mark.parametrize("given", ["", "v1.3.0-dev"])
+def test_a_development_version_cannot_be_tagged_as_a_release(root: Path, given: str):
+    commit(root, "1.3.0.dev0", "1.3.0-dev")
+    git(root, "tag", "v1.3.0-dev")
+    with pytest.raises(SystemExit, match="names a development version"):
+        checkout.check(root, given)
+
+
 @pytest.mark.parametrize("file", ["pyproject.toml", "new.py"])
 def test_a_changed_or_new_file_is_named(root: Path, file: str):
     git(root, "config", "status.showUntrackedFiles", "no")

@@ -55,9 +55,14 @@ def check(root: Path, tag: str = "") -> Checkout:
         )
     version = _agreed_version(root)
     tags_here = git("tag", "--points-at", "HEAD").split()
-    for each in [tag] if tag else filter(VERSION_TAG.match, tags_here):
-        if each.removeprefix("v") != version:
-            commands.fail(f"the tag is {each}, but the sources have the version {version}")
+    for version_tag in [tag] if tag else filter(VERSION_TAG.match, tags_here):
+        if version_tag.removeprefix("v") != version:
+            commands.fail(f"the tag is {version_tag}, but the sources have the version {version}")
+        if version.endswith("-dev"):
+            commands.fail(
+                f"the tag {version_tag} names a development version, which cannot be a release",
+                next_command="set the final version, as in docs/development/releases.md",
+            )
     if tag and tag not in tags_here:
         commands.fail(f"this commit does not have the tag {tag}", next_command=f"git tag {tag}")
     if git("tag", "--list", f"v{version}") and f"v{version}" not in tags_here:

@@ -62,6 +62,8 @@ def main() -> None:
             shutil.rmtree(DIST)
         shutil.move(release.folder, DIST)
     commands.say("\n  ".join([f"{DIST} has:", *sorted(path.name for path in DIST.iterdir())]))
+    if source.version.endswith("-dev"):
+        commands.say(f"warning: {source.version} is a development build, not a release")
     if images.base_image() == images.LAB_BASE_IMAGE:
         commands.say(
             f"note: the images are based on {images.LAB_BASE_IMAGE}, which trusts this machine's "

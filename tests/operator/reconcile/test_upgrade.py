@@ -114,6 +114,10 @@ def asked(image, *, annotations=None, versions=("0.1.0", "0.1.0", "0.1.0"), **sp
         ("0.3.0.dev0", True, "0.2.0", False),
         ("0.3.0.dev0", True, "0.4.0", False),
         ("0.3.0.dev0", True, "0.5.0", True),
+        ("0.4.0.dev0", True, "0.6.0", True),
+        ("0.5.0.dev0", True, "0.6.0", False),
+        ("0.6.0.dev0", True, "0.6.0", False),
+        ("0.6.0", True, "0.5.0-dev", False),
     ],
 )
 def test_release_0_2_is_recognised_although_it_reports_0_1(reported, has_level, tag, is_blocked):
