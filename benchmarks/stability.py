@@ -29,6 +29,7 @@ from benchmarks.systems.on_machines import OnedOnMachines, running
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table, ms
 from lab.processes import BenchmarkError, wait_until
+from lab.results import BENCHMARKS, save
 from lab.zonelab.distance import Distance
 from lab.zonelab.machines import become_root
 from lab.zonelab.trouble import Trouble
@@ -160,7 +161,10 @@ def main() -> int:
     parser.add_argument("--delay-ms", type=float, default=50, help="each way: %(default)s")
     parser.add_argument("--jitter-ms", type=float, default=50, help="more or less: %(default)s")
     parser.add_argument("--loss", type=float, default=0, help="share of packets: %(default)s")
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     asked = parser.parse_args()
+    if asked.write_table and asked.only:
+        parser.error("--write-table needs all conditions")
     if asked.seconds <= 0 or not 0 <= asked.jitter_ms <= asked.delay_ms or not 0 <= asked.loss < 1:
         parser.error(
             "--seconds must be positive, --jitter-ms between 0 and --delay-ms, and --loss at least"
@@ -201,7 +205,10 @@ def main() -> int:
         times = map(ms, (writes.p50, writes.p99, writes.longest))
         changes = str(each.elections), str(each.transfers), f"{each.seconds_without_address:g}"
         table.add(title, *changes, f"{writes.rate:,.0f}", *times, str(writes.failed))
-    print(*where.lines(), "", table, sep="\n")
+    text = "\n".join([*where.lines(), "", str(table)])
+    print(text)
+    if asked.write_table:
+        save(BENCHMARKS / "stability.md", text)
     return 0 if all(result.is_stable for result in found.values()) else 1
 
 
