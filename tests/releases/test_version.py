@@ -66,6 +66,12 @@ def test_the_security_policy_supports_the_latest_release():
     assert f"latest minor version, {latest}," in (ROOT / "SECURITY.md").read_text()
 
 
+@pytest.mark.parametrize("page", ["README.md", "docs/how-to/install.md", "docs/how-to/upgrade.md"])
+def test_pages_install_this_version(page):
+    text = (ROOT / page).read_text()
+    assert set(re.findall(r"(?:--version |VERSION=|/oned:)(\d[\w.-]*)", text)) == {TAG}
+
+
 def test_the_table_of_releases_has_this_version():
     row = f"| `{__version__}` | `{TAG}` | {LATEST:d} |"
     assert row in (ROOT / "docs/reference/versions.md").read_text()
