@@ -8,20 +8,27 @@ import fcntl
 import gc
 import os
 import re
+import signal
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
+from types import FrameType
+from typing import TYPE_CHECKING
 
 import pytest
 import structlog
 
 import oned
-from lab import history, isolation
+from lab import cpu_time, history, isolation
 from lab.goprograms import NotBuilt
 from oned import private
 from tests import parts
+from tests.progress import Progress
+
+if TYPE_CHECKING:
+    from pytest_timeout import Settings
 
 assert oned.__file__ is not None, "oned is not installed: run make deps"
 
@@ -32,13 +39,38 @@ pytest.register_assert_rewrite(
 
 SLOWEST_FILES = 15
 POLITE_SECONDS = 1800
-"""Timeout of each test under ``nice``, which may get almost no CPU time for a while."""
+"""Timeout of each test under ``nice``, which shares the spare CPU time with others."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """``--against`` shows that a regression test fails without its fix."""
-    parser.addoption("--part", choices=parts.PARTS, help="only this part of tests/parts.py")
+    parser.addoption("--part", choices=parts.PARTS, help="only this part of tests/parts")
     parser.addoption("--against", metavar="COMMIT", help="start its daemon, operator and chart")
+    parser.addoption("--times", type=Path, help="append times to this CSV; print failures at once")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Apply ``--times`` in the main process, which receives the reports of all workers."""
+    if config.option.times and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(Progress(config, config.option.times.resolve()))
+
+
+@pytest.hookimpl(wrapper=True, optionalhook=True)
+def pytest_timeout_set_timer(settings: "Settings") -> Iterator[None]:
+    """Under ``nice``, extend a test's timeout by the time for which others occupied the CPUs."""
+    result = yield
+    time_out = signal.getsignal(signal.SIGALRM)
+    if os.nice(0) > 0 and callable(time_out):
+        deadline = cpu_time.spare_seconds() + settings.timeout
+
+        def time_out_unless_starved(number: int, frame: FrameType | None) -> None:
+            if (seconds_left := deadline - cpu_time.spare_seconds()) > 0:
+                signal.setitimer(signal.ITIMER_REAL, max(1, seconds_left))
+            else:
+                time_out(number, frame)
+
+        signal.signal(signal.SIGALRM, time_out_unless_starved)
+    return result
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -96,7 +128,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.add_marker(pytest.mark.xdist_group(item.nodeid.partition("::")[0]))
     if hasattr(config, "workerinput"):
         _sort(items)
-    if os.nice(0) > 0:
+    if os.nice(0) > 0 and config.option.timeout is None:
         for item in items:
             item.add_marker(pytest.mark.timeout(POLITE_SECONDS), append=False)
 

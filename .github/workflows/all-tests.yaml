@@ -13,20 +13,24 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     outputs:
-      names: ${{ steps.list.outputs.names }}
+      jobs: ${{ steps.list.outputs.jobs }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - id: list
-        run: python3 -c 'import json; from tests import parts; print("names=" + json.dumps([it.name for it in parts.SLOW]))' >> "$GITHUB_OUTPUT"
+        run: |
+          jobs=$(python3 -m tools.test_matrix)
+          echo "jobs=$jobs" >> "$GITHUB_OUTPUT"
 
   part:
+    name: ${{ matrix.part }}
     needs: parts
     strategy:
       fail-fast: false
       matrix:
-        part: ${{ fromJSON(needs.parts.outputs.names) }}
+        include: ${{ fromJSON(needs.parts.outputs.jobs) }}
     uses: ./.github/workflows/as-root.yaml
     with:
       parts: ${{ matrix.part }}
+      minutes: ${{ matrix.minutes }}

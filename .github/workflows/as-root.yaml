@@ -4,8 +4,12 @@ on:
   workflow_call:
     inputs:
       parts:
-        description: Names from tests/parts.py
+        description: Names from tests/parts
         type: string
+        required: true
+      minutes:
+        description: The time limit, preparations included
+        type: number
         required: true
 
 permissions:
@@ -15,7 +19,7 @@ jobs:
   test:
     name: ${{ inputs.parts }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ inputs.minutes }}
     # These tests need root on Debian 12, and start their own Docker engine and hypervisors.
     container:
       image: debian:12

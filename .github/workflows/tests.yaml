@@ -36,3 +36,4 @@ jobs:
     uses: ./.github/workflows/as-root.yaml
     with:
       parts: lint system
+      minutes: 90 # Twice what .ci/run takes on a fresh machine.

@@ -12,8 +12,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
+from lab.cpu_time import spare_seconds
 from lab.processes import cpu_seconds
-from proof.mutants.mutant import SCENARIO, SUITES, ZONE, Mutant
+from proof.mutants.mutant import SCENARIO, SUITES, ZONE, Mutant, is_test
 from proof.mutants.trial import CONTROL
 
 SEEDS = 300
@@ -28,8 +29,8 @@ FIRST_CONTROL_SEEDS = 10
 SEED_SECONDS = 120.0
 """A seed that needs more CPU time hangs. Wall time would count a busy machine as a hang."""
 
-POLLS_MAX = 300
-"""A seed also hangs after this many tenths of SEED_SECONDS by the clock."""
+_BLOCKED_SECONDS = 3600.0
+"""A seed also hangs after this long, not counting the time for which others occupied the CPUs."""
 
 STDERR_LINES = 5
 TEXT_CHARACTERS = 120
@@ -102,7 +103,8 @@ async def _next_line(output: asyncio.StreamReader, pid: int) -> bytes:
         TimeoutError: it hangs.
     """
     begun = _cpu_seconds(pid)
-    for _ in range(POLLS_MAX):
+    deadline = spare_seconds() + _BLOCKED_SECONDS
+    while spare_seconds() < deadline:
         with suppress(TimeoutError):
             async with asyncio.timeout(SEED_SECONDS / 10):
                 return await output.readline()
@@ -206,9 +208,10 @@ async def run(
     ``found_after`` has the ``Trial.seeds`` of an earlier run, by name.
     """
     started = time.monotonic()
-    control = [await attempt(CONTROL, 0, FIRST_CONTROL_SEEDS)]
+    has_seeds = not all(is_test(mutant.runs) for mutant in mutants)
+    control = [await attempt(CONTROL, 0, FIRST_CONTROL_SEEDS)] if has_seeds else []
     trials: list[Trial] = []
-    if not control[0].rule:
+    if not any(trial.rule for trial in control):
         work: list[_Work] = [
             partial(_search, mutant, seeds, found_after.get(mutant.name, 0)) for mutant in mutants
         ]

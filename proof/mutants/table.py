@@ -1,10 +1,10 @@
-"""Saves the latest run in proof/results: a row for each mutant, and a summary."""
+"""Saves the latest run in proof/results: a row for each mutant."""
 
 from __future__ import annotations
 
 import csv
 
-from lab.results import PROOF, save_proof
+from lab.results import PROOF
 from proof.mutants.catalogue import MUTANTS
 from proof.mutants.runner import Report
 
@@ -21,12 +21,10 @@ def found_after() -> dict[str, int]:
     return {name: seeds for name, (_, seeds) in _read_results().items()}
 
 
-def write(commit: str, report: Report) -> None:
+def write(report: Report) -> None:
     """Record this run. Mutants that it left out keep their rows."""
     results = _read_results()
     results |= {trial.name: (trial.rule or "not found", trial.seeds) for trial in report.trials}
     rows = sorted((each.name, *results[each.name]) for each in MUTANTS if each.name in results)
     with RESULTS.open("w", encoding="utf-8", newline="") as file:
         csv.writer(file, lineterminator="\n").writerows([("mutant", "rule", "seeds"), *rows])
-    if len(report.trials) == len(MUTANTS):
-        save_proof("mutants", "python -m proof.mutants", commit, report.line())

@@ -9,19 +9,25 @@ import argparse
 import json
 import sys
 from contextlib import redirect_stdout
+from importlib import import_module
 
 from proof.mutants import catalogue, hook
-from proof.mutants.mutant import SCENARIO, SUITES, Mutant, is_test
+from proof.mutants.mutant import SCENARIO, SUITES, is_test
 
 CONTROL = "control"
 """In place of a mutant's name: the source as it is shipped."""
 
 
-def _install(mutant: Mutant) -> None:
-    hook.install(mutant)
-    from proof.sim.cloud.judge import Judge  # noqa: PLC0415 (loads the servers)
+def _load_simulator(only_rule: str) -> None:
+    """Import the simulator as quickly as a server starts, and apply ``Mutant.rule``.
 
-    Judge.only_rule = mutant.rule
+    Most trials need one seed, which takes no longer than plain imports would.
+    """
+    from oned.cli.startup import fast_imports  # noqa: PLC0415 (after the mutant)
+
+    with fast_imports():
+        import_module("proof.sim.suites")
+        import_module("proof.sim.cloud.judge").Judge.only_rule = only_rule
 
 
 def _judged(runs: str, seed: int) -> tuple[str, str]:
@@ -72,8 +78,11 @@ def main() -> int:
     parser.add_argument("end", type=int, help="the seed after the last one")
     parser.add_argument("runs", help=f"{', '.join(SUITES)}, CASE[/FAULT] of the sweep, or a test")
     given = parser.parse_args()
-    if given.name != CONTROL:
-        _install(catalogue.named(given.name))
+    mutant = None if given.name == CONTROL else catalogue.named(given.name)
+    if mutant:
+        hook.install(mutant)
+    if not is_test(given.runs):
+        _load_simulator(mutant.rule if mutant else "")
     for seed in range(given.first, given.end):
         rule, text = _tested(given.runs) if is_test(given.runs) else _judged(given.runs, seed)
         print(json.dumps({"seed": seed, "rule": rule, "text": text}), flush=True)

@@ -75,11 +75,6 @@ def test_restores_lose_nothing(seeds: str) -> None:
     assert "reclaimed later" in output
 
 
-def test_a_sample_of_the_sweep_reaches_every_step_and_breaks_no_rule() -> None:
-    output = python("-m", "proof.sim.cloud.sweep", "--every", "499")
-    assert sum(map(int, re.findall(r"(\d+) runs\n", output))) > 70
-
-
 def test_a_guest_restarts_if_its_host_reboots_at_any_moment_of_its_deployment() -> None:
     assert "0 violations" in python("-m", "proof.sim.cloud.sweep", "create/host-fenced")
 

@@ -7,8 +7,8 @@ Every test is in exactly one part: the one that lists the longest prefix of its 
 part lists goes by its marker, so a new test always runs somewhere.
 
 Begin with ``part``. The parts are declared in ``regular``, ``servers``, ``hosts``, ``full_hosts``
-and ``kubernetes``. They name ``preparations``, and ``groups`` of source files. The package needs
-only the standard library.
+and ``kubernetes``. They name ``preparations``, and ``groups`` of source files, from which
+``inputs`` computes digests. The package needs only the standard library.
 """
 
 from collections.abc import Collection

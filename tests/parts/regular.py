@@ -82,7 +82,7 @@ SYSTEM = (
             "tests/operator/convergence/test_fixture_edits.py",
             "tests/operator/models/test_crd.py",
             *files("tests/operator/plugin", "plugin plugin_operations"),
-            "tests/tools/test_dependency_bounds.py",
+            *files("tests/tools", "dependency_bounds test_status"),
             "tests/oned/test_no_decision_by_wording.py",
         ),
         workers_per_cpu=1,

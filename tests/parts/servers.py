@@ -6,19 +6,19 @@ from tests.parts.part import Part, files
 SIMULATOR = (
     Part(
         "seeds",
-        "more seeds of the simulator, and a sample of the sweep; the operator killed while "
-        "its cache is behind, and a rebuild at every step",
+        "more seeds of the simulator; the operator killed while its cache is behind, and a "
+        "rebuild at every step",
         (
             "proof/tests/test_sim.py::*[many",
             "proof/tests/test_sim_cloud.py::*if_its_host_reboots",
             "proof/tests/test_sim_cloud.py::*storage_command_lost",
             "proof/tests/test_sim_cloud.py::*[many]",
-            "proof/tests/test_sim_cloud.py::*sample_of_the_sweep",
             "tests/operator/convergence/test_cache_interruption.py",
             "tests/oned/server/forced_bootstrap/test_forced_bootstrap.py::*at_every_step",
         ),
         workers_per_cpu=1,
         inputs=(*SIMULATED, "server", "federation", "operator"),
+        background=True,
     ),
     Part(
         "sweep",
@@ -26,12 +26,21 @@ SIMULATOR = (
         "`make sim`",
         command="-m proof.sim.cloud.sweep --every 4",
         inputs=SIMULATED,
+        background=True,
     ),
     Part(
         "mutants",
         "deliberate bugs that the simulator must find",
-        command="-m proof.mutants --write-table",
-        inputs=(*SIMULATED, "server", "federation", "mutants"),
+        command="-m proof.mutants --found-by simulator --write-table",
+        inputs=(*SIMULATED, "server", "federation"),
+        background=True,
+    ),
+    # Not in the background: a test that misses a deadline there would count as finding its bug.
+    Part(
+        "unit-mutants",
+        "deliberate bugs that a unit test must find",
+        command="-m proof.mutants --found-by tests --write-table",
+        inputs=(*SIMULATED, "federation", "tests-of-mutants"),
     ),
 )
 

@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 @pytest.mark.parametrize("part", parts.PARTS.values(), ids=parts.PARTS)
 def test_a_part_names_what_exists_and_is_documented(part):
     assert set(part.needs) <= set(parts.PREPARATIONS)
-    assert f"| `{part.name}` |" in (ROOT / "docs/development/tests.md").read_text()
+    assert part.description
     for test in part.tests:
         file, _, name = test.partition("::")
         assert (ROOT / file).exists()

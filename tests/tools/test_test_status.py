@@ -1,5 +1,6 @@
 """`make test-all` remembers its results, and knows which are out of date."""
 
+import shutil
 import subprocess
 
 import pytest
@@ -8,13 +9,15 @@ from tools.test import Outcome
 from tools.test_status import Record
 
 NAMES = ("seeds", "sweep", "faults")
+RAFT = "oned/src/oned/raft/log.py"
+CHAOS = "proof/tests/test_chaos.py"
 
 
-def change(record, path, *, is_committed=True):
+def change(record, path, text="\n", *, is_committed=True):
     file = record.root / path
     file.parent.mkdir(parents=True, exist_ok=True)
     with file.open("a") as opened:
-        opened.write("\n")
+        opened.write(text)
     if is_committed:
         git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.org"]
         for words in (["add", "-A"], ["commit", "-qm", "Change"]):
@@ -23,52 +26,74 @@ def change(record, path, *, is_committed=True):
 
 def ran(record, *names, **outcome):
     for name in names:
-        record.save(Outcome(name, **outcome).recorded(record.commit()))
+        record.save(Outcome(name, **outcome).recorded(record.commit(), record.inputs(name)))
 
 
 @pytest.fixture
 def record(tmp_path):
     subprocess.run(["git", "init", "-q", tmp_path], check=True)
-    change(Record(tmp_path), "proof/results/other.md")
+    change(Record(tmp_path), "proof/results/other.md", is_committed=False)
+    change(Record(tmp_path), RAFT)
     return Record(tmp_path)
 
 
 def test_an_interrupted_run_continues_and_repeats_a_failure_last(record):
-    assert record.due(NAMES) == list(NAMES)
+    assert list(record.due(NAMES)) == list(NAMES)
     ran(record, "seeds", failed=["a test"])
     ran(record, "sweep")
-    assert record.due(NAMES) == ["faults", "seeds"]
+    assert list(record.due(NAMES).items()) == [
+        ("faults", "no inputs recorded"),
+        ("seeds", "failed"),
+    ]
     ran(record, "faults", "seeds")
     change(record, "docs/index.md")
-    assert record.due(NAMES) == record.unproven(NAMES) == []
-
-
-def test_the_most_outdated_part_is_first(record):
-    for name in ("sweep", "faults", "seeds"):
-        ran(record, name)
-        change(record, "oned/server.py")
-    assert record.due(NAMES) == ["sweep", "faults", "seeds"]
+    assert record.due(NAMES) == {}
 
 
 @pytest.mark.parametrize("is_committed", [True, False])
-def test_a_release_warns_only_after_a_change_to_the_product(record, is_committed):
+def test_a_change_makes_only_the_parts_due_that_have_it_as_an_input(record, is_committed):
     ran(record, *NAMES)
-    change(record, "tests/test_new.py", is_committed=is_committed)
-    assert (record.due(NAMES), record.unproven(NAMES)) == (list(NAMES), [])
-    change(record, "operator/plan.py", is_committed=is_committed)
-    assert record.unproven(NAMES) == list(NAMES)
-
-
-def test_uncommitted_code_and_skipped_tests_prove_nothing(record):
-    ran(record, "seeds", is_skipped=True, skips=9)
-    ran(record, "sweep", seconds=90, retries=1, skips=2)
-    change(record, "oned/server.py", is_committed=False)
+    change(record, CHAOS, is_committed=is_committed)
+    assert record.due(NAMES) == {"faults": "changed: selection, tests"}
     ran(record, "faults")
-    (record.root / "oned/server.py").unlink()
-    assert record.unproven(NAMES) == ["seeds", "faults"]
-    rows = [line.split()[3:] for line in record.table(NAMES).splitlines()[1:]]
-    assert rows == [
-        ["skipped", "0", "9", "0.0", "0"],
-        ["passed", "1", "2", "1.5", "0"],
-        ["passed", "0", "0", "0.0"],
-    ]
+    change(record, RAFT, is_committed=is_committed)
+    assert record.due(NAMES) == dict.fromkeys(NAMES, "changed: consensus")
+
+
+def test_content_and_paths_count_but_commits_do_not(record):
+    change(record, RAFT, is_committed=False)
+    ran(record, *NAMES)
+    change(record, "README.md")
+    assert record.due(NAMES) == {}
+    moved = (record.root / RAFT).rename(record.root / f"{RAFT}i")
+    assert list(record.due(NAMES)) == list(NAMES)
+    moved.rename(record.root / RAFT)
+    assert record.due(NAMES) == {}
+
+
+def test_the_commands_of_a_page_count_but_its_prose_does_not(record):
+    change(record, CHAOS, "from lab import (\n    guide,\n)\n")
+    change(record, "lab/guide.py", 'STEPS = "hosts.md#Prepare"')
+    change(record, "docs/how-to/hosts.md", "# Prepare\n```sh\ntrue\n```\n")
+    ran(record, *NAMES)
+    change(record, "docs/how-to/hosts.md", "Then wait.\n")
+    assert record.due(NAMES) == {}
+    change(record, "docs/how-to/hosts.md", "```sh\nfalse\n```\n")
+    change(record, "lab/scripts/boot")
+    assert record.due(NAMES) == {"faults": "changed: pages, support"}
+
+
+def test_every_part_stays_due_without_git(record):
+    shutil.rmtree(record.root / ".git")
+    ran(record, *NAMES)
+    assert list(record.due(NAMES)) == list(NAMES)
+
+
+def test_the_table_counts_overlapping_time_once(record):
+    ran(record, "seeds", is_skipped=True, skips=9, seconds=3600)
+    ran(record, "sweep", seconds=5400, overlap_seconds=3600, cpu_seconds=90, retries=1)
+    _, seeds, sweep, _, _, total, due = record.table(NAMES).splitlines()
+    assert seeds.split()[3:] == ["skipped", "0", "9", "60.0", "0.0", "skipped"]
+    assert sweep.split()[3:] == ["passed", "1", "0", "90.0", "60.0", "1.5"]
+    assert total == "total: 3 parts, 90 minutes (1.5 hours) of wall time, without faults"
+    assert due.startswith("due: 2 parts, 60 minutes")

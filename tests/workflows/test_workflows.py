@@ -12,10 +12,12 @@ import pytest
 import yaml
 
 from lab.goprograms import ACTIONLINT
-from tests.parts import SLOW
+from tests.parts import GROUPS, PARTS, QUICK
 from tools.artifacts import images, plugin
 from tools.commands import ROOT
 from tools.releases import public_names
+from tools.test_matrix import JOB_MINUTES_MAX, time_limit
+from tools.test_status import PASSED, Result
 
 WORKFLOWS = sorted((ROOT / ".github" / "workflows").iterdir())
 
@@ -36,7 +38,7 @@ def test_actionlint_finds_a_mistake(tmp_path: Path):
     assert '"runer" is not defined' in actionlint(tmp_path / "wrong.yaml").stdout
 
 
-def test_the_schedule_lists_every_part_of_test_all(tmp_path: Path):
+def test_every_part_is_in_a_workflow_and_within_githubs_time_limit(tmp_path: Path):
     jobs = yaml.safe_load((ROOT / ".github/workflows/all-tests.yaml").read_text())["jobs"]
     step, output = jobs["parts"]["steps"][-1], tmp_path / "output"
     subprocess.run(
@@ -45,7 +47,28 @@ def test_the_schedule_lists_every_part_of_test_all(tmp_path: Path):
         env=os.environ | {"GITHUB_OUTPUT": str(output)},
         check=True,
     )
-    assert json.loads(output.read_text().removeprefix("names=")) == [it.name for it in SLOW]
+    matrix = json.loads(output.read_text().removeprefix("jobs="))
+    assert [job for job in matrix if job["minutes"] > JOB_MINUTES_MAX] == [], "split these parts"
+    assert jobs["part"]["with"]["minutes"] == "${{ matrix.minutes }}"
+
+    regular = yaml.safe_load((ROOT / ".github/workflows/tests.yaml").read_text())["jobs"]
+    assert regular["quick"]["steps"][-1]["run"].startswith("make test PYTHON=")
+    names = [*regular["system"]["with"]["parts"].split(), *(job["part"] for job in matrix)]
+    reached = {part for name in names for part in GROUPS.get(name) or [PARTS[name]]}
+    assert {*reached, *QUICK} == set(PARTS.values())
+
+
+@pytest.mark.parametrize(
+    ("result", "minutes"),
+    [
+        (Result("apparmor", result=PASSED, minutes="93.4", cpu_minutes="150"), 247),
+        (Result("sweep", result=PASSED, minutes="400", cpu_minutes="50"), 160),
+        (Result("apparmor", result="failed", minutes="0.1"), JOB_MINUTES_MAX),
+        (Result("apparmor"), JOB_MINUTES_MAX),
+    ],
+)
+def test_a_time_limit_follows_the_last_run(result: Result, minutes: int):
+    assert time_limit(result) == minutes
 
 
 def test_the_oldest_and_the_newest_python_are_tested_and_the_images_have_the_newest():

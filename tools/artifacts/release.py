@@ -69,11 +69,8 @@ def main() -> None:
             f"note: the images are based on {images.LAB_BASE_IMAGE}, which trusts this machine's "
             "CAs and is meant for tests. Set BASE_IMAGE for a release that others will run."
         )
-    if unproven := Record().unproven():
-        commands.say(
-            "warning: these parts of `make test-all` have not passed since the product's source "
-            f"last changed: {', '.join(unproven)}"
-        )
+    if due := Record().due():
+        commands.say(f"warning: these parts of `make test-all` are due: {', '.join(due)}")
     commands.say("next: make publish REGISTRY=<host>/<path>")
 
 

@@ -7,7 +7,7 @@ from importlib import import_module
 
 from tools import commands
 
-GENERATORS = ("moved_modules", "tables", "onedb", "crds", "allowed", "docs", "runbooks")
+GENERATORS = ("moved_modules", "tables", "onedb", "crds", "allowed", "docs", "runbooks", "parts")
 """In order of dependence. Each is imported only after the earlier ones have written their files."""
 
 
