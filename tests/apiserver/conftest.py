@@ -21,11 +21,15 @@ LIMIT_SECONDS = 120
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Real processes; the tests share them, and so one process of tests."""
+    """Mark the tests, and divide their files between two workers with an API server each.
+
+    The tests mostly wait, but more API servers would compete for two cores.
+    """
     for item in items:
         if HERE in item.path.parents:
             item.add_marker(pytest.mark.integration)
-            item.add_marker(pytest.mark.xdist_group("apiserver"))
+            half = "first" if item.path.name < "test_p" else "second"
+            item.add_marker(pytest.mark.xdist_group(f"apiserver-{half}"))
             if item.get_closest_marker("timeout") is None:
                 item.add_marker(pytest.mark.timeout(LIMIT_SECONDS))
 
