@@ -112,7 +112,7 @@ class Record:
         """Return a table of the results and of why parts are due, followed by the total times."""
         results = self.read(names)
         due = self.due(names)
-        rows = [(*Result._fields[:-1], "due")]
+        rows: list[tuple[str, ...]] = [(*Result._fields[:-1], "due")]
         rows += [(*result[:-1], due.get(result.part, "")) for result in results]
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
