@@ -272,6 +272,14 @@ class ApiServer:
             name = crd["metadata"]["name"]
             self.apply(f"{root}/{name}", crd)
             wait_until(functools.partial(self._is_established, f"{root}/{name}"), f"served: {name}")
+            spec = crd["spec"]
+            version = next(version["name"] for version in spec["versions"] if version["storage"])
+            objects = f"/apis/{spec['group']}/{version}/{spec['names']['plural']}"
+            wait_until(functools.partial(self._can_list, objects), f"listed: {name}")
+
+    def _can_list(self, path: str) -> bool:
+        """Whether a list succeeds. A new kind gets status 429 until its cache is initialised."""
+        return self._ask("GET", path)[0] == _OK
 
     def _is_established(self, path: str) -> bool:
         conditions = self.request("GET", path).get("status", {}).get("conditions") or []
