@@ -71,4 +71,5 @@ def _reasons() -> Iterable[str]:
     assert isinstance(declared, ast.ClassDef)
     for member, meaning in pairwise(declared.body):
         if isinstance(member, ast.Assign) and isinstance(meaning, ast.Expr):
-            yield f"| `{ast.literal_eval(member.value)}` | {ast.literal_eval(meaning.value)} |"
+            text = " ".join(ast.literal_eval(meaning.value).split())
+            yield f"| `{ast.literal_eval(member.value)}` | {text} |"

@@ -6,6 +6,7 @@ import ast
 import copy
 import inspect
 import json
+import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import fields
 from functools import partial
@@ -203,7 +204,9 @@ def _default(schema: dict[str, Any]) -> str:
 
 
 def _cell(schema: dict[str, Any]) -> str:
-    return " ".join(schema.get("description", "").split()).replace("|", "\\|")
+    """Return a schema's description for a table cell, with "|" and <placeholders> escaped."""
+    text = " ".join(schema.get("description", "").split()).replace("|", "\\|")
+    return re.sub(r"(`+.*?`+)|<", lambda match: match[1] or "\\<", text)
 
 
 def _rules(schema: dict[str, Any]) -> Iterator[str]:
@@ -364,13 +367,13 @@ def build_labels() -> str:
 
 
 def _documented(source: str) -> dict[str, str]:
-    """Return the docstring of each annotated constant, or an empty string."""
+    """Return the docstring of each annotated constant as one line, or an empty string."""
     meanings = {}
     for each, after in pairwise([*ast.parse(source).body, ast.Pass()]):
         if isinstance(each, ast.AnnAssign) and isinstance(each.target, ast.Name):
             text = ""
             if isinstance(after, ast.Expr) and isinstance(after.value, ast.Constant):
-                text = str(after.value.value)
+                text = " ".join(str(after.value.value).split())
             meanings[each.target.id] = text
     return meanings
 
