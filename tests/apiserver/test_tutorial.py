@@ -19,6 +19,7 @@ from onezone_operator.kube.interface import KINDS
 from tests.apiserver import rendering
 from tests.apiserver.chart_roles import KINDS as ROLES
 from tests.apiserver.chart_roles import SYSTEM, install, used_by
+from tests.docs import tutorials
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "docs/tutorial/cloud-from-a-release.md").read_text()
@@ -44,11 +45,10 @@ def copy_examples(folder: Path) -> Path:
     return folder
 
 
-def commands(step: int) -> str:
-    """Without the request to the guest, which a dummy host does not run."""
-    section = PAGE.split(f"\n## {step}. ")[1].split("\n## ")[0]
-    script = "".join(re.findall(r"^```sh\n(.*?)^```", section, re.DOTALL | re.MULTILINE))
-    return re.sub(r"^curl .*", 'echo "address=$address"', script, flags=re.MULTILINE)
+def step(number: int) -> str:
+    """Return a step without the request to the guest, which a dummy host does not run."""
+    text = re.sub(r'(?m)^{"hostname".*', "", tutorials.steps(PAGE)[number])
+    return re.sub(r"(?m)^curl .*", 'echo "address=$address"', text)
 
 
 def test_a_tenant_runs_a_vm_and_another_gets_nothing_of_hers(lab: Lab, tmp_path: Path):
@@ -91,10 +91,10 @@ def test_a_tenant_runs_a_vm_and_another_gets_nothing_of_hers(lab: Lab, tmp_path:
         with lab.real_objects():
             run("kubectl apply -f $EXAMPLES/cloud")
             wait_until(lambda: not fixtures.unready(lab, HOME), "the cloud", SECONDS)
-            shown = run(commands(5))
+            shown = tutorials.follow(step(5), run)
             assert re.search(r"web +zone +0 +RUNNING +127\.0\.0\.1\d +192\.0\.2\.100 +True", shown)
             assert "address=192.0.2.100" in shown
-            run(commands(6))
+            tutorials.follow(step(6), run)
             wait_until(
                 lambda: (
                     "OneImage tiny" in message("OneTemplate", "her-image")
@@ -104,7 +104,8 @@ def test_a_tenant_runs_a_vm_and_another_gets_nothing_of_hers(lab: Lab, tmp_path:
                 "Bob's fixtures wait",
                 SECONDS,
             )
-            assert {line.split()[-1] for line in run(commands(7)).splitlines()} == {"unchanged"}
+            applied = tutorials.follow(step(7), run)
+            assert {line.split()[-1] for line in applied.splitlines()} == {"unchanged"}
             assert used_by(lab, OPERATOR)[1] == set()
     finally:
         lab.end(operator)

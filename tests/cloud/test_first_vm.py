@@ -14,14 +14,16 @@ import pytest
 from lab.hostlab import guests, packages
 from lab.hostlab.lab import Lab
 from lab.results import ROOT
+from tests.docs import tutorials
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 
 PRELUDE = f"""
 make() {{ command make -C {shlex.quote(str(ROOT))} --assume-old=.venv/.installed "$@"; }}
 repeat() {{
-    local end=$((SECONDS + 120))
-    until [[ $("${{@:2}}") == *"$1"* ]]; do ((SECONDS < end)); sleep 0.5; done
+    local end=$((SECONDS + 120)) printed
+    until printed=$("${{@:2}}"); [[ $printed == *"$1"* ]]; do ((SECONDS < end)); sleep 0.5; done
+    echo "$printed"
 }}
 """
 Shell = Callable[[str], str]
@@ -52,10 +54,8 @@ def shell(tmp_path: Path) -> Iterator[Shell]:
 
 def test_tutorial(shell: Shell, tmp_path: Path) -> None:
     page = (ROOT / "docs/tutorial/first-vm.md").read_text()
-    script = "".join(re.findall(r"^```sh\n(.*?)^```", page, re.DOTALL | re.MULTILINE))
-    script, waits = re.subn(r"(.*) # until: (.*)", r"repeat '\2' \1", script)
-    assert waits == page.count(" # ") > 0
-    shell(script)
+    assert page.count(" # until: ") == page.count(" # ") > 0
+    tutorials.follow(page, shell)
     assert [path.name for path in tmp_path.iterdir()] == [".venv"]
 
 

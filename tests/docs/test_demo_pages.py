@@ -11,15 +11,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.docs import tutorials
+
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
-BLOCK = re.compile(r"^<!-- runs in the demo -->\n```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
-PAGES = {
-    path.stem: "".join(blocks)
-    for path in sorted(DOCS.rglob("*.md"))
-    if (blocks := BLOCK.findall(path.read_text()))
-}
+MARKER = "<!-- runs in the demo -->\n"
+PAGES = {path.stem: text for path in DOCS.rglob("*.md") if MARKER in (text := path.read_text())}
 EXPECTED = {
     "marketplaces": r"IMAGE\n +ID: ",
     "quick-start": r"first +runn",
@@ -28,7 +26,11 @@ EXPECTED = {
 }
 REPEAT = """
 repeat() {
-    for _ in {1..60}; do { "${@:2}" || true; } | grep -w "$1" && return; sleep 0.3; done
+    for _ in {1..60}; do
+        local printed=$("${@:2}")
+        grep -qw "$1" <<< "$printed" && echo "$printed" && return
+        sleep 0.3
+    done
     return 1
 }
 """
@@ -58,5 +60,5 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[str], 
 
 @pytest.mark.parametrize("page", sorted({*PAGES, *EXPECTED}))
 def test_commands_of_a_page_run(page: str, shell: Callable[[str], str]):
-    output = shell(re.sub(r"(.*) # until: (.*)", r"repeat '\2' \1", PAGES[page]))
+    output = tutorials.follow(PAGES[page], shell, MARKER)
     assert re.search(EXPECTED[page], output), output

@@ -22,6 +22,7 @@ from lab.hostlab import packages
 from lab.hostlab.lab import Lab
 from lab.processes import free_ports
 from onezone_operator import naming
+from tests.docs import tutorials
 from tests.e2e import kube, onezones, timeouts
 from tools.artifacts import dist, images, plugin, wheels
 from tools.envs import clusters
@@ -29,10 +30,7 @@ from tools.envs import clusters
 pytestmark = [timeouts.limit(1800), pytest.mark.alone]
 
 PAGE = (kube.ROOT / "docs/tutorial/cloud-from-a-release.md").read_text()
-STEPS = {
-    int(section[0]): "".join(re.findall(r"^```sh\n(.*?)^```", section, re.DOTALL | re.MULTILINE))
-    for section in PAGE.split("\n## ")[1:]
-}
+STEPS = tutorials.steps(PAGE)
 PRELUDE = """
 [ ! -e ../variables ] || . ../variables
 trap 'export -p > ../variables' EXIT
@@ -79,6 +77,10 @@ class Reader:
         assert done.returncode == 0, done.stderr[-4000:]
         return done.stdout
 
+    def follow(self, text: str) -> str:
+        """Type the commands of a part of the tutorial, check their output, and return it."""
+        return tutorials.follow(text, self.type)
+
     @property
     def lab(self) -> Lab:
         return Lab(self.checkout.parent / "lab")
@@ -104,7 +106,7 @@ def reader(nodes: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Re
     reader = Reader(tmp_path_factory.mktemp("release") / "checkout", free_ports(1)[0])
     commit_working_tree(reader.checkout)
     try:
-        reader.type(STEPS[1] + STEPS[2])
+        reader.follow(STEPS[1] + STEPS[2])
         kube.run("env", "-C", reader.checkout, "rm", "-r", *SOURCES)
         yield reader
     finally:
@@ -211,17 +213,17 @@ def published_images(reader: Reader) -> set[str]:
 
 def test_tutorial(reader: Reader, in_namespace: str) -> None:
     zone = onezones.Zone(in_namespace, "zone")
-    reader.type(STEPS[3])
-    reader.type(STEPS[4])
+    reader.follow(STEPS[3])
+    reader.follow(STEPS[4])
     assert images_of(in_namespace) == published_images(reader)
-    assert '"hostname": "web"' in reader.type(STEPS[5])
-    reader.type(STEPS[6])
+    assert '"hostname": "web"' in reader.follow(STEPS[5])
+    reader.follow(STEPS[6])
     check_isolation(in_namespace)
     assert [run.is_running for run in reader.lab.runs()] == [True]
 
     before, stored = calls(zone), versions(in_namespace) | versions("alice")
     assert {name.partition("/")[0] for name in stored} == naming.FIXTURE_PLURALS.keys()
-    assert {line.split()[-1] for line in reader.type(STEPS[7]).splitlines()} == {"unchanged"}
+    assert {line.split()[-1] for line in reader.follow(STEPS[7]).splitlines()} == {"unchanged"}
     kube.wait_until(
         "the operator has compared the hosts and the VM with the zone twice more",
         lambda: all((calls(zone) - before)[it] >= 2 for it in POLLED),
@@ -229,7 +231,7 @@ def test_tutorial(reader: Reader, in_namespace: str) -> None:
     )
     assert [method for method in calls(zone) - before if not READS.search(method)] == []
     assert versions(in_namespace) | versions("alice") == stored
-    reader.type(STEPS[8])
+    reader.follow(STEPS[8])
     assert not reader.lab.folder.exists()
 
 
