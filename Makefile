@@ -49,7 +49,7 @@ registry-down: deps # stop that registry, and delete its content
 # Testing. tests/parts lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
 test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python (PYTHON=python3.14)
 	$(RUN) tools.test $(or $(PARTS),quick)
-lint: deps ## check format, lint, types, import contracts, searches of XML, new JavaScript and generated files
+lint: deps ## check format, lint, types, import contracts, searches of XML, new JavaScript, generated files and the manual's links
 	$(RUN) tools.lint
 test-system: deps ## test real processes and hosts, the chart and kind; needs root and Go (PARTS=processes)
 	$(RUN) tools.test $(or $(PARTS),system)
@@ -125,6 +125,11 @@ bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-impor
 # Generating and building
 docs: deps ## write the generated pages of docs/reference, and the console's runbooks
 	$(RUN) tools.generate docs runbooks
+site: deps ## build the manual as a site with search, in build/site/html; fails on a broken link
+	$(RUN) tools.site
+screenshots: deps # take the manual's pictures of the console again
+	$(RUN) lab.apt chromium
+	$(RUN) tools.site.screenshots
 generate: deps ## write every generated file: SQL tables, CRDs, moved modules and those of `make docs`
 	$(RUN) tools.generate
 crds tables: deps

@@ -17,6 +17,7 @@ CHECKS = {
     "bodies": ("python", "-m", "tools.body_searches"),
     "scripts": ("python", "-m", "tools.javascript"),
     "generated": ("python", "-m", "tools.generate", "--check"),
+    "site": ("python", "-m", "tools.site"),
 }
 
 

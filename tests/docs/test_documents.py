@@ -1,8 +1,7 @@
-"""Documents do not rot: links lead somewhere, and every command in them exists with its options."""
+"""Documents do not rot: every command exists with its options. `make site` checks the links."""
 
 from __future__ import annotations
 
-import functools
 import importlib.util
 import re
 import shlex
@@ -31,7 +30,7 @@ BLOCK = re.compile(
 )
 SETTINGS = re.compile(r"^```ini\n(.*?)^```", re.DOTALL | re.MULTILINE)
 HERE_DOCUMENT = re.compile(r"<<'?(\w+)'?\n.*?^\1$", re.DOTALL | re.MULTILINE)
-LINK = re.compile(r"\]\(([^)#\s]+)(#[^)]*)?\)")
+CODE = re.compile(r"(`+).*?\1|^ {4}[^\n`]*$", re.DOTALL | re.MULTILINE)
 VERBS = set(public_names.make_verbs())
 ELSEWHERE = {"kubectl", "helm", "export", "eval", "kill", "docker", "cmctl", "velero"}
 ELSEWHERE |= {"arping", "cat", "curl", "echo", "install", "grep", "ip", "mkdir", "rm", "umask"}
@@ -83,37 +82,10 @@ def check_click(command: click.Command, words: list[str], line: str) -> None:
 
 
 @pytest.mark.parametrize("path", PAGES, ids=ident)
-def test_links_lead_somewhere(path: Path):
-    for target, _ in LINK.findall(path.read_text()):
-        if "://" not in target:
-            assert (path.parent / target).exists(), f"{ident(path)}: {target}"
-
-
-@pytest.mark.parametrize("path", PAGES, ids=ident)
-def test_anchors_exist(path: Path):
-    for target, anchor in LINK.findall(path.read_text()):
-        page = path.parent / target
-        if anchor and "://" not in target and page.suffix == ".md":
-            assert anchor[1:] in anchors(page), f"{ident(path)}: {target}{anchor}"
-    for anchor in re.findall(r"\]\(#([^)]+)\)", path.read_text()):
-        assert anchor in anchors(path), f"{ident(path)}: #{anchor}"
-
-
-@functools.cache
-def anchors(page: Path) -> frozenset[str]:
-    """What GitHub calls the headings of a page."""
-    text = re.sub(r"^```.*?^```", "", page.read_text(), flags=re.DOTALL | re.MULTILINE)
-    headings = re.findall(r"^#+ (.+)$", text, re.MULTILINE)
-    bare = (re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", each) for each in headings)
-    return frozenset(re.sub(r"[^\w\- ]", "", each.lower()).replace(" ", "-") for each in bare)
-
-
-def test_every_page_is_in_the_index():
-    index = ROOT / "docs" / "README.md"
-    linked = {(index.parent / target).resolve() for target, _ in LINK.findall(index.read_text())}
-    pages_of = {path for path in PAGES if ROOT / "docs" in path.parents and path != index}
-    with_own_index = {path for path in pages_of if path.parent.name in ("runbooks", "commands")}
-    assert pages_of - with_own_index <= linked
+def test_markdown_hides_no_placeholder_and_breaks_no_table(path: Path):
+    prose = CODE.sub("", path.read_text())
+    assert re.findall(r"(?<!\\)<(?!br>|details>|summary>)[A-Za-z][\w -]*>", prose) == []
+    assert re.findall(r"^\|.*[^|\s]$", prose, re.MULTILINE) == []
 
 
 @pytest.mark.parametrize("path", PAGES, ids=ident)

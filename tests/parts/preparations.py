@@ -12,6 +12,7 @@ PREPARATIONS = {
     "QR reader": "-m lab.apt zbarimg",
     "npm": "-m lab.apt npm",
     "Biome and tsc": "-m tools.javascript --install",
+    "Zensical": "-m tools.site --install",
     "OpenID provider": "-m lab.openid",
     "Keycloak": "-m lab.keycloak",
     "host lab": "-m lab.hostlab prepare",

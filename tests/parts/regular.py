@@ -20,12 +20,12 @@ QUICK = (
 
 LINT = Part(
     "lint",
-    "ruff, mypy, import contracts, generated files; Biome and tsc, from npm, on "
+    "ruff, mypy, import contracts, generated files, `make site`; Biome and tsc, from npm, on "
     "JavaScript that `tools/javascript/unchecked.txt` does not list",
     command="-m tools.lint",
-    needs=("npm", "Biome and tsc"),
+    needs=("npm", "Biome and tsc", "Zensical"),
     background=True,
-    inputs=("repository",),
+    inputs=("repository", "manual"),
 )
 
 SYSTEM = (
@@ -89,7 +89,8 @@ SYSTEM = (
     ),
     Part(
         "programs",
-        "unit tests that need Helm, actionlint, promtool, OpenSSH, libvirt's schema or git history",
+        "unit tests that need Helm, actionlint, promtool, OpenSSH, Zensical, libvirt's schema "
+        "or git history",
         (
             "tests/oned/cli/test_shared_files.py",
             "tests/oned/model/test_encryption.py",
@@ -97,10 +98,11 @@ SYSTEM = (
             *files("tests/oned/resources/vms/machine", "cpus dedicated vm_hardware"),
             "tests/alerts/test_alerts.py",
             "tests/chart/",
+            "tests/docs/test_site.py",
             "tests/workflows/",
             "tests/releases/test_aliases.py",
         ),
-        needs=("OpenSSH", "Helm", "Prometheus", "host lab", "ShellCheck", "actionlint"),
+        needs=("OpenSSH", "Helm", "Prometheus", "host lab", "ShellCheck", "actionlint", "Zensical"),
         workers_per_cpu=1,
     ),
     Part(
