@@ -53,7 +53,7 @@ lint: deps ## check format, lint, types, import contracts, searches of XML, new 
 	$(RUN) tools.lint
 test-system: deps ## test real processes and hosts, the chart and kind; needs root and Go (PARTS=processes)
 	$(RUN) tools.test $(or $(PARTS),system)
-test-all: deps ## run all other tests that have not passed on this code, part by part (PARTS="guests sweep")
+test-all: deps ## run the other parts that have not passed with their present inputs (PARTS="guests sweep")
 	$(RUN) tools.test $(or $(PARTS),due)
 test-status: deps ## print the last result of each of those parts
 	@$(RUN) tools.test_status
