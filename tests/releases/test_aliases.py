@@ -11,6 +11,7 @@ import sys
 from importlib import import_module
 
 import pytest
+import yaml
 
 from lab import compat as lab_aliases
 from lab import history
@@ -78,9 +79,9 @@ def test_every_public_name_of_a_release_is_still_there(commit, source, tmp_path)
         else:
             gone = defined - python_names.starred(name)
         lost.update(f"{name}.{each}" for each in gone if not each.startswith("_"))
-    notes = released.excused("Internal Python names") | released.excused("Exported Python names")
-    excused = {f"{group}.{name}" for _, group, name in notes}
-    lost -= excused
+    internal = yaml.safe_load((released.RECORDS / "removed_internal_names.yaml").read_text())
+    lost -= {f"{entry['package']}.{name}" for entry in internal for name in entry["names"]}
+    lost -= {f"{group}.{name}" for _, group, name in released.excused("Exported Python names")}
     assert not lost, f"keep them, or add them to oned.compat.moved_names: {sorted(lost)}"
 
 
