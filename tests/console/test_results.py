@@ -12,6 +12,12 @@ from tests.console.demo import PUBLIC
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
+ANSWER_AND_SUBMIT = """(field, text) => {
+  field.value = text;
+  field.dispatchEvent(new Event("input", { bubbles: true }));
+  field.form.requestSubmit();
+}"""
+
 
 def key(name):
     data = b"\0\0\0\x0bssh-ed25519\0\0\0\x20" + name.encode().ljust(32)
@@ -45,7 +51,17 @@ def test_forms_show_keys_traffic_and_owners(demo, visit):
     check("create")
     add_group(None)
     emil.sees("TCP 22 from anywhere", ".result")
-    emil.button("Create VM").click()
+    for name in ("finn", "gita"):
+        keys = f"{key('dana')}\n{key(name)}"
+        demo.call("template.update", template, f'CONTEXT=[NETWORK=YES, SSH_PUBLIC_KEY="{keys}"]', 1)
+        if name == "finn":
+            emil.button("Create VM").click()
+        else:
+            emil.page.get_by_label("Name", exact=True).evaluate(ANSWER_AND_SUBMIT, "quick")
+        emil.sees(f"{name}@laptop", ".result")
+        emil.sees("The result changed while the form was open")
+    keys_field = emil.page.get_by_label("SSH public keys", exact=True)
+    keys_field.evaluate(ANSWER_AND_SUBMIT, key("typed"))  # The user's own change does not stop it.
     emil.has_state("Running")
     emil.sees("dana@laptop")
     check("vm")

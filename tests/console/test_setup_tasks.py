@@ -144,6 +144,8 @@ def test_users_move_and_transfer_ownership_in_the_cloud_of_make_run(local, visit
         route.abort()
 
     local.call("group.quota", 101, "VM=[VMS=5]")
+    admin.answer("Group", "ops", dialog)
+    admin.sees("erik / ops", ".result")
     leader = local.leader()
     admin.page.route("**/submit", lose_the_answer, times=1)
     dialog.get_by_role("button", name="Change group").click()

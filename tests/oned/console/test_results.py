@@ -13,7 +13,7 @@ from oned.model.vm_states import State
 from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.resources.vms.model import Vm
 from oned.template import Template
-from tests.oned.console.browser import Browser, describe, submit
+from tests.oned.console.browser import Browser, describe, new_key, submit
 from tests.oned.console.stock import add_image
 
 PUBLIC = (1, 1, 0, 1, 0, 0, 1, 0, 0)
@@ -56,7 +56,8 @@ async def done(browser, form, oid, **values):
 
 async def keys_of(one, vm):
     context = (await one("vm.info", vm)).TEMPLATE["CONTEXT"]
-    return set((context["SSH_PUBLIC_KEY"] or "").splitlines())
+    texts = (context.get(f"{kind}_PUBLIC_KEY") or "" for kind in ("SSH", "EC2"))
+    return {line for text in texts for line in text.splitlines()}
 
 
 def holders(result):
@@ -104,7 +105,12 @@ async def test_an_owners_clone_keeps_a_typed_key(alice, one):
 
 
 @pytest.mark.parametrize(
-    "text", ['CONTEXT=[SSH_PUBLIC_KEY="{}"]', 'K="{}" CONTEXT=[SSH_PUBLIC_KEY="$K"]']
+    "text",
+    [
+        'CONTEXT=[SSH_PUBLIC_KEY="{}"]',
+        'CONTEXT=[EC2_PUBLIC_KEY="{}"]',
+        'K="{}" CONTEXT=[SSH_PUBLIC_KEY="$K"]',
+    ],
 )
 async def test_a_templates_key_is_shown_and_can_be_left_out(admin, bob, one, text):
     oid = await template(one, text.format(key("alice")))
@@ -213,6 +219,92 @@ async def test_a_choice_names_the_owners_of_namesakes(admin, bob, one):
     vm = await one("vm.allocate", f"CPU=1 MEMORY=8 {nic('100,102')}", True)
     (field,) = (await describe(admin, "vm-sg-detach", vm, 0))["fields"]
     assert [option["label"] for option in field["options"]] == ["ssh · alice", "ssh · bob"]
+
+
+async def previewed(browser, form, oid, **values):
+    """Preview a form, and return the arguments with which a page would submit it."""
+    preview = await describe(browser, form, oid, **values)
+    shown = {field["name"]: field["value"] for field in preview["fields"] if not field["is_stored"]}
+    return shown | values | {"sent": {"seen": {"#result": preview["digest"]}, "key": new_key()}}
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        ("template.update", 0, f'CONTEXT=[SSH_PUBLIC_KEY="{key("bob")}"]', 1),
+        ("template.update", 0, "CONTEXT=[START_SCRIPT=true]", 1),
+        ("secgroup.update", int(SSH), "RULE=[PROTOCOL=ALL, RULE_TYPE=INBOUND]", 0),
+        ("vn.chown", 0, BOB, 1),
+    ],
+    ids=["key", "script", "exposure", "owner"],
+)
+@pytest.mark.usefixtures("bob")
+async def test_a_submit_stops_if_its_result_has_changed(alice, one, change):
+    oid = await template(one, nic(SSH))
+    stale = await previewed(alice, "vm-create", oid)
+    await one(*change)
+    assert (await submit(alice, "vm-create", oid, **stale))["field"] == "#result"
+    assert await done(alice, "vm-create", oid, **await previewed(alice, "vm-create", oid)) == 0
+
+
+@pytest.mark.usefixtures("bob")
+async def test_ids_addresses_and_passwords_do_not_change_a_result(alice, one):
+    context = f'CONTEXT=[PASSWORD="$P", SSH_PUBLIC_KEY="{key("x")}-$VMID"]'
+    oid = await template(one, f'{nic(SSH)} USER_INPUTS=[P="M|password|P"] {context}')
+    first, second = [await previewed(alice, "vm-create", oid) for _ in range(2)]
+    assert first["sent"]["seen"]["#result"]
+    for vm, filled in enumerate((first, second)):
+        assert await done(alice, "vm-create", oid, **filled | {"input P": "secret"}) == vm
+    await one("template.update", oid, nic(WEB), 1)
+    second["sent"]["attempt"] = "repeat"
+    assert await done(alice, "vm-create", oid, **second | {"input P": "secret"}) == 1
+    for form in ("vm-clone", "vm-save", "vm-keys", "vm-rename"):
+        await done(alice, form, 0, **await previewed(alice, form, 0))
+
+
+@pytest.mark.usefixtures("bob")
+async def test_a_transfer_stops_for_a_new_key_in_a_vm_that_is_only_counted(admin, alice, one):
+    oid = await template(one, "")
+    vms = [await done(alice, "vm-create", oid) for _ in range(6)]
+    stale = await previewed(admin, "user-transfer", ALICE, OWNER=str(BOB))
+    await done(alice, "vm-keys", vms[-1], SSH_PUBLIC_KEY=key("other"))
+    assert (await submit(admin, "user-transfer", ALICE, **stale))["field"] == "#result"
+
+
+async def test_a_share_with_the_owner_is_shown_and_can_be_removed(admin, alice, bob, one):
+    vm = await done(alice, "vm-create", await template(one, ""))
+    with_bob = {"WHO": "user", "USER_ID": str(BOB)}
+    await done(admin, "vm-share", vm, **with_bob, ACCESS="operate")
+    await one("vm.chown", vm, BOB, -1)
+    for form, oid in (("vm-share", vm), ("vm-owner", vm), ("user-transfer", BOB)):
+        preview = await describe(admin, form, oid, OWNER=str(ALICE))
+        assert "shared with user bob, through ACL rule" in preview["notes"][-1]
+    assert (await bob.view(view="vm", id=vm))["data"]["users"] == []
+    users = (await describe(admin, "vm-share", vm, WHO="user"))["fields"][1]["options"]
+    assert "bob" in [option["label"] for option in users]
+    await done(admin, "vm-share", vm, **with_bob, ACCESS="none")
+    assert "shared" not in str((await describe(admin, "vm-owner", vm, OWNER=str(ALICE)))["notes"])
+
+
+async def test_an_ec2_key_is_listed_left_out_of_copies_and_removable(admin, bob, one):
+    vm = await one("vm.allocate", f'CPU=1 MEMORY=8 CONTEXT=[EC2_PUBLIC_KEY="{key("x")}"]', True)
+    await one("vm.chmod", vm, 1, 1, 0, 0, 0, 0, 1, 1, 0)
+    assert holders((await admin.view(view="vm", id=vm))["data"]) == [("x@laptop", "", True)]
+    assert await keys_of(one, await done(bob, "vm-clone", vm)) == {key("bob")}
+    assert (await describe(admin, "vm-keys", vm))["fields"][0]["value"] == key("x")
+    await done(admin, "vm-keys", vm, SSH_PUBLIC_KEY=key("y"))
+    assert await keys_of(one, vm) == {key("y")}
+
+
+async def test_a_viewer_is_offered_only_the_forms_that_they_may_submit(admin, alice, one):
+    vm = await one("vm.allocate", "CPU=1 MEMORY=8", True)
+    await one("vm.chmod", vm, *PUBLIC)
+    assert (await admin.view(view="vm", id=vm))["data"]["only_forms"] is None
+    assert "without a context" in (await describe(admin, "vm-keys", vm))["refusal"]["text"]
+    assert (await alice.view(view="vm", id=vm))["data"]["only_forms"] == []
+    await one("user.update", ALICE, "VM_USE_OPERATIONS=rename", 1)
+    assert (await alice.view(view="vm", id=vm))["data"]["only_forms"] == ["rename"]
+    await done(alice, "vm-rename", vm, NAME="other")
 
 
 def test_labels_differ_by_owner_and_then_by_id():

@@ -66,6 +66,10 @@ async def test_search_by_id_address_and_label(admin, alice, one):
         "label:prod": "a",
         "label:prod/web #0": "a",
         'label:"r&d team"': "a",
+        "label:“r&d team”": "a",
+        "Label: „r&d team“ #0": "a",
+        "label: prod": "a",
+        "«r&d team»": "a",
         'label:"(': "",
     }.items():
         assert await names(admin, search=search) == expected.split(), search

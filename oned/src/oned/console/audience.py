@@ -60,6 +60,19 @@ def of(call: Call, found: PoolObject, access: Access | None = None) -> Audience:
     return {ALL: audience[ALL]} if ALL in audience else audience
 
 
+def personal_shares(call: Call, target: PoolObject) -> Audience:
+    """Return the ACL rules that share just ``target`` with just one user, by selector.
+
+    The owner's are included, since they outlast the ownership. Show them only to administrators.
+    """
+    return {
+        rule.user: rule
+        for right in (Right.USE, Right.MANAGE)
+        for rule in call.rules.giving(right, target.KIND.type, target.oid, target.gid, None)
+        if rule.user & rule.resource & INDIVIDUAL
+    }
+
+
 def all_groups(call: Call) -> set[int]:
     """Return the selectors of all groups except oneadmin, whose members may use everything."""
     groups = call.reader.rows("SELECT oid FROM group_pool WHERE oid != ?", (ONEADMIN,))
@@ -79,6 +92,7 @@ def describe(call: Call, found: PoolObject, access: Access | None = None) -> lis
     audience = of(call, found, access)
     if not call.caller.is_admin:
         return list(_for_tenant(call, found, audience))
+    audience |= personal_shares(call, found)
     by_cause: dict[str, list[str]] = {}
     ordered = sorted(
         audience,

@@ -1,10 +1,10 @@
 """Turns the text of a list's search box into a predicate on objects.
 
-An object must match every *term*: a word, or several in double quotes.
+An object must match every *term*: a word, or several in straight or curly double quotes.
 
 - ``#17`` matches only that ID, and ``17`` also text that contains it.
 - A complete IP address matches that address in any spelling, but no longer one.
-- ``label:prod`` matches that label, and nested ones such as ``prod/web``.
+- ``label:prod`` or ``label: prod`` matches that label, and nested ones such as ``prod/web``.
 - Any other term matches text that contains it.
 """
 
@@ -14,7 +14,8 @@ import re
 from collections.abc import Callable
 from ipaddress import ip_address
 
-_TERM = re.compile(r'(?:"[^"]*"|\S)+')
+_TERM = re.compile(r'(?:label:\s*)?(?:"[^"]*"|\S)+')
+_QUOTES = re.compile('["“”„‟«»]')
 _ID = re.compile(r"#?([0-9]{1,10})")
 _DASHED_MAC = re.compile(r"(?:[0-9a-f]{2}-){5}[0-9a-f]{2}")
 _LABEL = "label:"
@@ -41,12 +42,16 @@ def split_labels(text: str) -> list[str]:
 
 def mark_label(label: str) -> str:
     """Return a label as the searched text must contain it for a ``label:`` term to match."""
-    return "\0" + label.replace('"', "").replace("/", "\1") + "\1"
+    return "\0" + _QUOTES.sub("", label).strip().replace("/", "\1") + "\1"
 
 
 def predicate(search: str) -> Callable[[int, str], bool]:
     """Return a function that tests an object's ID and lower-case text against all terms."""
-    tests = [_term_test(term.replace('"', "")) for term in _TERM.findall(search.lower())]
+    terms = _TERM.findall(_QUOTES.sub('"', search.lower()))
+    tests = [_term_test(term.replace('"', "")) for term in terms]
+    if _QUOTES.search(search):  # The quotes may also be part of a name.
+        literal = search.lower().strip()
+        return lambda oid, text: literal in text or all(test(oid, text) for test in tests)
     if len(tests) == 1:  # all() takes three times as long.
         return tests[0]
     return lambda oid, text: all(test(oid, text) for test in tests)

@@ -4,10 +4,14 @@ The browser gives each submit an idempotency key, and sends it again until it ha
 the change, the leader stores a *receipt* that maps the key to the answer: see
 ``oned.resources.accounts.receipts``. An *inquiry* is a submit that only asks whether an earlier
 attempt took effect.
+
+A preview has a *digest* of its result: see ``forms.results``. A submit that sends it back is
+refused if a new dry run gives another one. That check is not part of the call's transaction.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from importlib import import_module
 from pkgutil import iter_modules
 from typing import Annotated, Literal
@@ -28,6 +32,9 @@ from oned.resources.accounts import receipts
 
 for _module in iter_modules(forms.__path__, f"{forms.__name__}."):
     import_module(_module.name)
+
+_RESULT = "#result"
+"""The name of the digest in ``seen``, where older servers ignore it, and of its refusal's field."""
 
 
 class Filled(Struct, forbid_unknown_fields=True):
@@ -71,6 +78,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
     """
     form = _open(viewer, filled)
     shown: Json = {"title": form.TITLE, "fields": [], "warning": "", "notes": [], "quotas": []}
+    shown["digest"] = ""
     try:
         if filled.ids:
             return shown | await form.describe_several(filled.ids)
@@ -166,13 +174,15 @@ async def _send_once(form: Form, submit: Submit) -> int:
     if submit.attempt != "first":
         if not is_current:
             raise failures.transient(failures.NO_LEADER)
-        reader = viewer.services.database.reader
-        now = viewer.services.now()
-        if (answer := receipts.answer_to(reader, viewer.uid, submit.key, now)) is not None:
+        if (answer := _earlier_answer(viewer, submit)) is not None:
             return answer
     try:
         call = await viewer.charged(_checked_call(form, is_current=is_current))
+        if _RESULT in submit.seen and form.REHEARSES:
+            await viewer.charged(_check_result(form, submit, is_current=is_current))
     except Failure as failure:
+        if submit.attempt != "first" and (answer := _earlier_answer(viewer, submit)) is not None:
+            return answer  # The first attempt was committed during the checks.
         form.note_refusal(failure)
         if submit.attempt != "first" and not _has_receipts(viewer, submit, at_master=True):
             raise _no_receipt() from None  # The first attempt may be the cause.
@@ -184,6 +194,36 @@ async def _send_once(form: Form, submit: Submit) -> int:
     if submit.attempt == "inquiry":
         raise Refused("", "The zone had no leader for too long, and nothing was changed.")
     return await viewer.write(call.method, *call.parameters, key=submit.key if has_receipt else "")
+
+
+def _earlier_answer(viewer: Viewer, submit: Submit) -> int | None:
+    """Return the ID in the receipt of an earlier attempt, or None if there is no receipt."""
+    services = viewer.services
+    return receipts.answer_to(services.database.reader, viewer.uid, submit.key, services.now())
+
+
+async def _check_result(form: Form, submit: Submit, *, is_current: bool) -> None:
+    """Raise ``Refused`` if the loaded form's result is not the one that the user saw.
+
+    Raises a transient failure if there is a result, but this server has not caught up. A failed
+    dry run raises nothing, so that the real call reports and audits the refusal.
+    """
+    preview: Json = {"warning": "", "notes": []}
+    typed = {
+        name: text for name, text in form.typed.items() if form.asked[name].control != "password"
+    }
+    with suppress(Failure, TemplateError):
+        if typed != form.typed:  # Pages send no passwords for a preview.
+            form = type(form)(form.viewer, form.id, form.item, typed, submit.seen)
+            await form.load()
+        verdict = await dry_runs.decide(form.viewer, form.call())
+        if verdict.failure is None:
+            await results.add_to(preview, form, verdict.drafted)
+    seen, digest = submit.seen[_RESULT], preview.get("digest")
+    if (seen or digest) and not is_current:
+        raise failures.transient(failures.NO_LEADER)
+    if digest and digest != seen:
+        raise Refused(_RESULT, "The result has changed, so nothing was done")
 
 
 def _no_receipt() -> Failure:

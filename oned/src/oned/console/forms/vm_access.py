@@ -10,7 +10,7 @@ from oned.console.forms.vm_base import VmForm, as_vector
 from oned.model.common import verbs
 from oned.model.vm_states import State
 from oned.resources.vms.contextualization import authorized_keys
-from oned.resources.vms.contextualization.authorized_keys import KEY
+from oned.resources.vms.contextualization.authorized_keys import EC2_KEY, KEY
 from oned.resources.vms.contextualization.variables import has_variable
 from oned.template import ssh_keys, types
 
@@ -65,5 +65,8 @@ class SetKeys(VmForm):
             raise Refused(KEY, "A word after $ would be replaced as a variable. Remove the $")
         if self.flag("OWNERS"):
             text = f"{text}\n{authorized_keys.OWNERS_KEYS}".strip()
-        context = as_vector("CONTEXT", {KEY: text})
+        items = {KEY: text}
+        if authorized_keys.context_text(self.vm.spec, [EC2_KEY]):
+            items[EC2_KEY] = ""  # The field has listed these keys too.
+        context = as_vector("CONTEXT", items)
         return ApiCall("one.vm.updateconf", self.id, context, verbs.APPEND)

@@ -283,6 +283,7 @@ class CreateVm(Form):
             context.setdefault("NETWORK", "YES")
         if self.flag("ONLY_ENTERED"):
             context[_KEY] = _OWNERS_KEY
+            context.pop(authorized_keys.EC2_KEY, None)
         if _KEY in self.values:
             present = context.get(_KEY, "")
             keys = self.values[_KEY]

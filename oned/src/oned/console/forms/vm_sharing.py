@@ -86,12 +86,14 @@ class ShareVm(VmForm):
 
     @cached_property
     def _user_field(self) -> Field:
-        """The field that selects a user other than the owner and the administrators."""
+        """The field that selects a tenant. It lists the owner only if a rule names them."""
+        has_rule = INDIVIDUAL | self.vm.uid in audience.personal_shares(self.viewer.call(), self.vm)
         options = options_of(
             self.viewer,
             "one.userpool.info",
             keep=lambda user: (
-                user.findtext("ID") != str(self.vm.uid) and user.findtext("GID") != str(ONEADMIN)
+                (has_rule or user.findtext("ID") != str(self.vm.uid))
+                and user.findtext("GID") != str(ONEADMIN)
             ),
             is_stored=True,
         )

@@ -23,6 +23,9 @@ const RESEND_MS = 30000;
 const INQUIRY_MS = 600000;
 /** Below this zone level, a server may be too old to take `seen`, so only the page compares. */
 const SEEN_LEVEL = 6;
+/** The name in `seen` for the digest of the shown result. The server blames this field if the result is another now. */
+const RESULT = "#result";
+const RESULT_CHANGED = { field: RESULT, text: "The result changed while the form was open, so nothing was done. Check it, and submit again." };
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const filled = ({ form, id, ids, item, values = {}, seen }) => ({
@@ -208,6 +211,15 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     for (const name of touched.keys()) if (!shown.fields.some((it) => it.name === name)) forget(name);
   }
 
+  /**
+   * Resolves to whether the result has changed for another reason than the user's latest answers.
+   * `question` has the former answers, and `digest` is that of their result, if they had one.
+   */
+  async function hasResultChanged(question, digest) {
+    if (!digest || !shown.digest || shown.digest === digest) return false;
+    return (await describe(question, isOpen)).digest !== digest;
+  }
+
   element.addEventListener("input", ({ target: { name, tagName, type } }) => {
     const field = shown.fields.find((it) => it.name === name);
     if (field && !touched.has(name)) {
@@ -225,10 +237,13 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     clearTimeout(typing);
     isSending = true;
     const wasHarmless = !shown.warning;
+    const read = { question: answered, digest: shown.digest };
     // The last change may bring other fields, or a warning to read first.
-    if (isOutdated || previewError || (seen.size && live.level < SEEN_LEVEL)) refresh();
+    if (isOutdated || previewError || ((seen.size || shown.digest) && live.level < SEEN_LEVEL)) refresh();
     await refreshing;
-    if (!element.isConnected || previewError || (wasHarmless && shown.warning) || shown.fields.some(isStale)) {
+    const isUnseen = await hasResultChanged(read.question, read.digest);
+    if (isUnseen) refusal = RESULT_CHANGED;
+    if (!element.isConnected || previewError || isUnseen || (wasHarmless && shown.warning) || shown.fields.some(isStale)) {
       isSending = false;
       draw();
       return element.querySelector("[aria-invalid]")?.focus();
@@ -245,11 +260,11 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     const prepared = prepare ? await prepare(waiting).catch((error) => void (refusal = { text: error.message })) : {};
     isSending = Boolean(prepared) && element.isConnected;
     if (!isSending) return waiting("");
-    const sent = { ...target, values: { ...given, ...prepared }, seen: Object.fromEntries(seen) };
+    const sent = { ...target, values: { ...given, ...prepared }, seen: { ...Object.fromEntries(seen), [RESULT]: shown.digest } };
     const answer = await run(title(), sent, { waiting, isShown: () => element.isConnected });
-    if (!answer.ok && seen.has(answer.field)) await refresh(); // It may have another value now.
+    if (!answer.ok && answer.field in sent.seen) await refresh(); // It may have another value now.
     [isSending, status] = [false, ""];
-    if (!answer.ok) refusal = { field: answer.field, text: answer.error };
+    if (!answer.ok) refusal = answer.field === RESULT ? RESULT_CHANGED : { field: answer.field, text: answer.error };
     draw();
     if (answer.ok) ended(answer, files);
     else element.querySelector("[aria-invalid]")?.focus();

@@ -41,7 +41,7 @@ export function selectionOf(page, current) {
   const act = (action) => actOn([...chosen].map(([id, name]) => ({ id, name })), action, (vm) => choose([vm], false));
   return {
     rows,
-    lead: { head: box("Select all VMs on this page", rows.filter((vm) => !vm.hasLeft || chosen.has(vm.id))), cell: (vm) => box(`Select ${vm.name}`, [vm]) },
+    lead: { head: box("Select all VMs on this page", rows.filter((vm) => !vm.hasLeft || chosen.has(vm.id))), cell: (vm) => box(`Select ${vm.name} #${vm.id}`, [vm]) },
     bar: chosen.size > 0 && h("div.toolbar.selected", { "data-key": "selected", role: "group", "aria-label": "Selected VMs" },
       h("strong", { role: "status" }, summary),
       h("small", "The rows keep their order while you select.", rows.some((vm) => vm.hasLeft) && " Those in italics have left this page."),

@@ -20,7 +20,6 @@ _OTHER_LOGINS = {
     "a password": ("PASSWORD", "PASSWORD_BASE64", "CRYPTED_PASSWORD", "CRYPTED_PASSWORD_BASE64"),
     "scripts": ("START_SCRIPT", "START_SCRIPT_BASE64", "INIT_SCRIPTS", "FILES", "FILES_DS"),
     "cloud-init data": ("USER_DATA", "USERDATA"),
-    "an EC2 key": ("EC2_PUBLIC_KEY",),
 }
 """The other context items that can let somebody log in."""
 

@@ -40,6 +40,24 @@ _RIGHTS_OF_KINDS = {
 }
 """The operations that have a method of their own, with their names in VM_*_OPERATIONS."""
 
+_FORMS_OF_OPERATIONS = {
+    "backup": ("backup",),
+    "disk-attach": ("disk-attach", "disk-detach", "iso-attach", "iso-eject"),
+    "disk-resize": ("disk-resize",),
+    "disk-saveas": ("clone", "save", "disk-save"),
+    "disk-snapshot": ("disk-snapshot-create", "disk-snapshot-revert", "disk-snapshot-delete"),
+    "nic-attach": ("nic-attach", "nic-detach"),
+    "rename": ("rename",),
+    "resize": ("resize",),
+    "restore": ("restore",),
+    "sched-action": ("schedule", "unschedule"),
+    "sg-attach": ("sg-attach", "sg-detach"),
+    "snapshot": ("snapshot-create", "snapshot-revert", "snapshot-delete"),
+    "update": ("describe", "ha-policy"),
+    "updateconf": ("keys", "backup-settings", "boot-order", "cpu-model", "screen", "tpm"),
+}
+"""The forms, without "vm-", that each name in VM_*_OPERATIONS governs, except those of actions."""
+
 
 def log_entries(log: etree._Element) -> list[Json]:
     """Return the last ``LOG_ENTRIES`` entries in a VM's log XML as dicts, oldest first."""
@@ -69,6 +87,16 @@ def _offered(call: Call, vm: Vm) -> Iterator[str]:
     return (name for name, operation in possible.items() if needed[operation] in allowed)
 
 
+def _permitted_forms(call: Call, vm: Vm) -> list[str]:
+    """Return the forms in ``_FORMS_OF_OPERATIONS`` that the user's rights on the VM allow."""
+    return [
+        form
+        for operation, right in rights(call, _FORMS_OF_OPERATIONS).items()
+        if call.may(access.needs(right, vm, Vm.KIND, lock=False))
+        for form in _FORMS_OF_OPERATIONS[operation]
+    ]
+
+
 class _OfVm(View):
     def stamp(self) -> Hashable:
         """Return a value that changes with the VM, its operation and its log."""
@@ -89,7 +117,7 @@ class VmView(_OfVm):
         vm = call.load(Vm, oid)
         log = viewer.document("one.vm.log", oid)
         own = {name: f"USER_TEMPLATE/{name.upper()}" for name in ("description", "labels")}
-        may_share = call.may(access.needs(Right.MANAGE, vm, Vm.KIND, lock=False))
+        may_manage = call.may(access.needs(Right.MANAGE, vm, Vm.KIND, lock=False))
         bootable = vm_parts.boot_devices(vm)
         return summaries.vm_row(shown) | {
             **texts(shown, group_name="GNAME", lock="LOCK/LOCKED", **own),
@@ -97,7 +125,8 @@ class VmView(_OfVm):
             **texts(shown, context="TEMPLATE/CONTEXT/TARGET"),
             "actions": sorted(_offered(call, vm)),
             "keys": vm_keys.describe(call, vm),
-            "users": audience.describe(call, vm) if may_share else None,
+            "users": audience.describe(call, vm) if may_manage else None,
+            "only_forms": None if may_manage else _permitted_forms(call, vm),
             "vcpus": hardware.vcpus(vm),
             "boot_order": [bootable[device] for device in vm_parts.boot_order(viewer, vm)],
             "firmware": "BIOS" if hardware.firmware(vm) == "BIOS" else "UEFI",

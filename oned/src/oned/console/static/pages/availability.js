@@ -5,7 +5,7 @@ import { count } from "../format.js";
 import { formButton } from "../forms.js";
 import { selectionOf } from "../selected.js";
 import { badge, callout, card, empty, facts, heading, link, list, listQuery, muted, named, table } from "../widgets.js";
-import { buttonFor } from "./common.js";
+import { buttonFor, offersForm } from "./common.js";
 
 /**
  * @typedef {"protected" | "blocked" | "unprotected"} Group
@@ -54,7 +54,7 @@ export const availabilityTile = (totals) =>
 
 /** The card on a VM's page. @param {Vm} vm @param {Outlook} outlook */
 export const vmAvailability = (vm, outlook) =>
-  vm.state !== "DONE" && availabilityCard(buttonFor(vm)("Set restart policy", "vm-ha-policy", { style: "small" }),
+  vm.state !== "DONE" && availabilityCard(offersForm(vm, "ha-policy") && buttonFor(vm)("Set restart policy", "vm-ha-policy", { style: "small" }),
     facts({
       "Restart policy": named(outlook.policy, outlook.is_inherited && "The cluster's default"),
       "If its host fails": verdict(outlook),

@@ -32,6 +32,9 @@ export const deleteButton = (noun, it, parent) =>
 /** Makes the buttons for the forms of one object. */
 export const buttonFor = (it) => (label, form, { item, answerMs, ...options } = {}) => formButton(label, { form, id: it.id, item, answerMs }, { subject: it.name, ...options });
 
+/** Whether a VM's pages offer a form, named without "vm-". The server limits them if the user may not manage the VM. */
+export const offersForm = (vm, form) => vm.state !== "DONE" && (!vm.only_forms || [...vm.only_forms, ...vm.actions].includes(form));
+
 /** Only for users who know another user or group to give an object to. */
 export function changeOwnerButton(noun, it) {
   const { sees_users, has_other_groups } = live.answers.account.data;

@@ -8,7 +8,7 @@ import { menu } from "../menu.js";
 import { drawKeys } from "../results.js";
 import { callout, facts, heading, link, mono, muted, state } from "../widgets.js";
 import { outlookQuery, vmAvailability } from "./availability.js";
-import { changeOwnerButton, go } from "./common.js";
+import { changeOwnerButton, go, offersForm } from "./common.js";
 import { progress } from "./operations.js";
 import { POWER_LABELS, powerMenu } from "./power.js";
 import { hostOf, labelLinks } from "./vms.js";
@@ -23,7 +23,7 @@ export const actionLabel = (action) => ({ ...MAIN_ACTIONS, ...POWER_LABELS, ...O
 
 /** A button for one of the forms of a VM, or of its `item`. The form says why it cannot work, if so. */
 export const vmButton = (vm, label, form, { item, values, subject = vm.name, ...options } = {}) =>
-  vm.state !== "DONE" && formButton(label, { form: `vm-${form}`, id: vm.id, item, values }, { subject, ...options });
+  offersForm(vm, form) && formButton(label, { form: `vm-${form}`, id: vm.id, item, values }, { subject, ...options });
 
 /** A server of an older release does not say. */
 export const lacksScreen = (vm) => (vm.screen ?? "VNC") !== "VNC";
@@ -48,7 +48,7 @@ export function vmHeading(page, vm, open) {
     return h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label, number > 0 && [" ", h("span.count", count(number))]);
   };
   const copies = [vmButton(vm, "Clone", "clone", { done: opens("vms") }), vmButton(vm, "Save as template", "save", { done: opens("templates") })];
-  const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description and labels", "describe"), vm.state !== "DONE" && changeOwnerButton("vm", vm), !vm.lock && vmButton(vm, "Lock", "lock")];
+  const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description and labels", "describe"), offersForm(vm, "owner") && changeOwnerButton("vm", vm), !vm.lock && vmButton(vm, "Lock", "lock")];
   return [
     heading(vm.name, { parent: ["vms", "Virtual machines"], beside: state(vm) },
       buttons(MAIN_ACTIONS), vm.users && vmButton(vm, "Share", "share"), powerMenu(vm, page.account.power_actions), menu("More", copies, edits, buttons(MORE_ACTIONS))),
@@ -79,7 +79,7 @@ export const vm = {
       main.warnings && callout("warn", "Warnings about its settings", h("p.text", main.warnings)),
       nextAction(main),
       summary(page, main),
-      main.keys && panel("SSH keys", main.context && vmButton(main, "Set SSH keys", "keys", { style: "small" }), drawKeys(main.keys)),
+      main.keys && panel("SSH keys", vmButton(main, "Set SSH keys", "keys", { style: "small" }), drawKeys(main.keys)),
       availability && vmAvailability(main, availability),
       (main.host || load?.cpu.length > 0) && graphs(page, load),
     ];

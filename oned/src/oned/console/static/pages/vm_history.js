@@ -4,6 +4,7 @@ import { h } from "../dom.js";
 import { MB, bytes, moment, plural } from "../format.js";
 import { nextBackup, nightlyButton } from "../nightly.js";
 import { badge, by, callout, facts, link, mono, muted, named, pager, paging, serverOrder, state, table, wholeTable } from "../widgets.js";
+import { offersForm } from "./common.js";
 import { actionLabel, panel, vmButton, vmHeading, vmViews } from "./vm.js";
 
 const small = { style: "small" };
@@ -58,7 +59,7 @@ export const vmBackups = {
     const scheduled = main.schedule.filter((it) => it.action === "backup");
     const times = scheduled.filter((action) => action.is_pending).map((action) => action.time);
     const settings = backups.visible_job ?? backups; // Each run of a job applies its own.
-    const nightly = backups.job < 0 && main.state !== "DONE" && nightlyButton(page, [main.id], { subject: main.name });
+    const nightly = backups.job < 0 && offersForm(main, "backup") && nightlyButton(page, [main.id], { subject: main.name });
     const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
     const refused = scheduled.findLast((it) => it.message && (it.is_pending || it.done > Math.max(0, ...backups.rows.map((row) => row.time ?? 0))));
     return [

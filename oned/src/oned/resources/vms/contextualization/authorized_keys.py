@@ -1,8 +1,10 @@
 """Keeps one user's SSH keys from reaching another user's VM unnoticed.
 
-A guest reads its keys from CONTEXT/SSH_PUBLIC_KEY. A key is *foreign* if it is not in the account
-of the VM's or template's owner. ``KeyLines`` maps each key's fingerprint to its line, so that
-comments and options do not affect comparisons. A line that is not a valid key maps to itself.
+A guest reads its keys from SSH_PUBLIC_KEY and EC2_PUBLIC_KEY in its CONTEXT.
+
+A key is *foreign* if it is not in the account of the VM's or template's owner. ``KeyLines`` maps
+each key's fingerprint to its line, so that comments and options do not affect comparisons. A line
+that is not a valid key maps to itself.
 """
 
 from __future__ import annotations
@@ -23,6 +25,8 @@ from oned.resources.vms.model import Vm
 from oned.template import Template, Vector, ssh_keys
 
 KEY = "SSH_PUBLIC_KEY"
+EC2_KEY = "EC2_PUBLIC_KEY"
+_ITEMS = (KEY, EC2_KEY)
 OWNERS_KEYS = f"$USER[{KEY}]"
 _LINES_MAX = 512
 """The most lines of one text that are parsed, so that a long one cannot stall the leader."""
@@ -51,14 +55,16 @@ def _fingerprint(line: str) -> str:
     return key.fingerprint if key else ""
 
 
-def context_text(attributes: Template) -> str:
-    """Return CONTEXT/SSH_PUBLIC_KEY as it is stored, or ""."""
-    return (attributes.vector("CONTEXT") or Vector()).get(KEY, "")
+def context_text(attributes: Template, items: Collection[str] = _ITEMS) -> str:
+    """Return the stored lines of these context items, by default of all that hold keys."""
+    context = attributes.vector("CONTEXT") or Vector()
+    return "\n".join(filter(None, map(context.get, items)))
 
 
 def are_encrypted(call: Call) -> bool:
     """Return True if oned.conf makes the keys of VMs and templates a secret."""
-    return not {KEY, f"CONTEXT/{KEY}"}.isdisjoint(sealing.encrypted_paths(call, Vm.KIND))
+    paths = {*_ITEMS, *(f"CONTEXT/{item}" for item in _ITEMS)}
+    return not paths.isdisjoint(sealing.encrypted_paths(call, Vm.KIND))
 
 
 def of_user(call: Call, uid: int) -> KeyLines:
@@ -102,18 +108,21 @@ def drop_personal(call: Call, vm: Vm, copy: Template, original: Template) -> Non
     before = of_template(copy) | of_user(call, vm.uid)
     keys = _parse(context_text(vm.spec))
     for name, value, _ in list(copy):  # Answers to user inputs, and keys typed into the console.
-        if isinstance(value, str) and (name == KEY or _has_any(value, keys)):
+        if isinstance(value, str) and (name in _ITEMS or _has_any(value, keys)):
             copy.remove(name)
             if stated := original.get(name):
                 copy.add(name, stated)
-    if keys and context_text(copy) != context_text(original):
+    for item in _ITEMS:
+        written = context_text(original, [item])
+        if not context_text(vm.spec, [item]) or context_text(copy, [item]) == written:
+            continue
         kept = [
             line
-            for fingerprint, line in _parse(context_text(original)).items()
+            for fingerprint, line in _parse(written).items()
             if fingerprint in keys or _is_variable(line)
         ]
         text = "\n".join(dict.fromkeys((*kept, OWNERS_KEYS)))
-        copy.set("CONTEXT", Vector({**(copy.vector("CONTEXT") or {}), KEY: text}))
+        copy.set("CONTEXT", Vector({**(copy.vector("CONTEXT") or {}), item: text}))
     gone = before.keys() - of_template(copy).keys() - of_user(call, call.caller.uid).keys()
     dropped = [line for fingerprint, line in keys.items() if fingerprint in gone]
     if dropped and not are_encrypted(call):
