@@ -73,8 +73,7 @@ async def test_a_fence_device_is_set_edited_and_removed(admin, one):
 
 async def test_a_check_says_what_it_skipped(admin):
     assert (await submit(admin, "host-check", 0))["notes"] == [
-        "No problems found.",
-        "Not checked: anything, because its hypervisor is dummy.",
+        "Nothing was checked, because its hypervisor is dummy."
     ]
 
 
@@ -85,7 +84,7 @@ async def test_the_outlooks_follow_each_step(admin, one):
     await accepted(admin, "cluster-ha-policy", 0, HA_POLICY="RESTART")
     assert await causes(admin) == {"web": "", "local": "storage"}
     form = await describe(admin, "vm-ha-policy", local, HA_POLICY="RESTART")
-    assert form["notes"] == ["Its disks are on host first, so it would still wait for that host."]
+    assert form["notes"] == ["Its files are on host first, so it would still wait for that host."]
     for policy, expected in (("NONE", "policy"), ("", "")):
         await accepted(admin, "vm-ha-policy", web, HA_POLICY=policy)
         assert await causes(admin, search=f"#{web}") == {"web": expected}
@@ -96,17 +95,23 @@ async def test_the_outlooks_follow_each_step(admin, one):
     (reason,) = (await admin.view(view="vm-availability", id=last))["data"]["reasons"]
     assert reason["text"] == "No other host can take it. Not enough CPU."
     counts = (await admin.view(view="availability-counts"))["data"]["counts"]
-    assert counts == {"protected": 1, "blocked": 3, "unprotected": 0}
+    assert counts == {"protected": 1, "blocked": 3, "unprotected": 0, "recreated": 0}
 
 
 async def test_a_tenant_learns_only_what_follows_from_their_own_vm(alice, one):
     own, foreign = await deploy(one, "own", datastore=0), await deploy(one, "foreign")
     await one("vm.chown", own, 2, 1)
     await one("cluster.update", 0, "HA_POLICY=RECREATE", 1)
-    assert (await alice.view(view="vm-availability", id=own))["data"] == {
-        "policy": "The cluster's default",
-        "reasons": [{"cause": "storage", "text": "Its disks are on host first."}],
+    outlook = (await alice.view(view="vm-availability", id=own))["data"]
+    assert outlook == {
+        "policy": "Restart, or recreate if its disks are local",
+        "group": None,
+        "reasons": [],
+        **dict.fromkeys(("is_inherited", "is_recreated", "is_local"), True),
     }
+    form = await describe(alice, "vm-ha-policy", own)
+    assert form["fields"][0]["options"][0]["detail"] == outlook["policy"]
+    assert "without the data" in form["warning"]
     await accepted(alice, "vm-ha-policy", own, HA_POLICY="RESTART")
     for view in ("vm-availability", "availability", "availability-counts"):
         assert "error" in await alice.view(view=view, id=foreign)
@@ -124,3 +129,22 @@ async def test_without_tokens_only_changed_settings_renew_a_forecast(admin, one,
     assert (await admin.view(view="vm-availability", id=vm))["data"]["group"] == "protected"
     await accepted(admin, "host-fencing-remove", 0)
     assert await causes(admin) == {"web": "fencing"}
+
+
+async def test_a_shared_vm_does_not_reveal_its_clusters_policy(alice, one):
+    vm = await deploy(one, "shared", datastore=0)
+    await one("vm.chmod", vm, 1, 1, 0, 0, 0, 0, 1, 1, 0)
+    answers = []
+    for policy in ("NONE", "RECREATE"):
+        await one("cluster.update", 0, f"HA_POLICY={policy}", 1)
+        outlook = (await alice.view(view="vm-availability", id=vm))["data"]
+        answers.append((outlook, await describe(alice, "vm-ha-policy", vm)))
+    assert answers[0] == answers[1]
+
+
+async def test_a_vm_that_would_lose_its_data_is_not_protected(admin, one):
+    await deploy(one, "local", datastore=0)
+    await accepted(admin, "host-fencing", 0, **DEVICE)
+    await one("cluster.update", 0, "HA_POLICY=RECREATE", 1)
+    counts = (await admin.view(view="availability-counts"))["data"]["counts"]
+    assert (counts["protected"], counts["recreated"]) == (0, 1)

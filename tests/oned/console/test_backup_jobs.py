@@ -11,6 +11,7 @@ import pytest
 from oned.console import backup_facts
 from oned.console.forms import user_schedules
 from oned.model.tables.entry import Change
+from oned.resources.datastores import measurements
 from oned.resources.images.increments import Increment
 from oned.resources.images.model import State, Type
 from oned.resources.vms.backups.rows import FAILURES, Failures
@@ -148,3 +149,53 @@ async def test_ending_an_account_names_the_schedules_that_stop(admin, alice, mon
             "Scheduled backups stop on db",
             "Scheduled actions other than backups stop on mail",
         ]
+
+
+async def test_a_broken_datastore_is_marked_and_not_proposed(admin, alice, one):
+    dead = await one("datastore.allocate", "NAME=dead TYPE=BACKUP_DS DS_MAD=dummy", -1)
+    failure = {"outcome": "failed", "message": "Connection refused"}
+    await admin.api.changes.decide(measurements.record, dead, failure)
+    fields = (await describe(alice, "backupjob-create"))["fields"]
+    (field,) = (field for field in fields if field["name"] == "DATASTORE_ID")
+    assert field["value"] == "100"
+    assert [option["detail"] for option in field["options"]] == ["", "has an error"]
+
+
+async def test_a_transfer_says_to_rename_a_namesake(admin, alice):
+    await accepted(alice, "backupjob-create", BACKUP_VMS="0")
+    await accepted(admin, "backupjob-create", BACKUP_VMS="3")
+    for form, oid in (("user-transfer", 2), ("backupjob-owner", 0)):
+        error = (await submit(admin, form, oid, OWNER="0"))["error"]
+        assert error.endswith("another backup job of this name. Rename one of them first.")
+
+
+async def test_forms_say_when_a_change_of_rights_stops_backups(admin, alice, one):
+    async def stops(*arguments, **values):
+        form = await describe(admin, *arguments, **values)
+        assert "refusal" not in form
+        return any(note.startswith("Backups of ") for note in form["notes"])
+
+    await one("user.allocate", "bob", "secret", "core", [1])
+    await accepted(alice, "backupjob-create", BACKUP_VMS="0")
+    await accepted(alice, "vm-schedule", 1, ACTION="backup")
+    assert await stops("vm-owner", 0, OWNER="3")
+    assert await stops("backupjob-owner", 0, OWNER="3")
+    assert not await stops("vm-owner", 1, OWNER="3")
+    assert not await stops("user-transfer", 2, OWNER="3")
+    await one("vm.chown", 0, 3, 1)
+    for who in ({}, {"WHO": "user", "USER_ID": "2"}):
+        await accepted(admin, "vm-share", 0, **who, ACCESS="operate")
+        assert not await stops("vm-share", 0, **who, ACCESS="operate")
+        assert await stops("vm-share", 0, **who, ACCESS="view")
+        await accepted(admin, "vm-share", 0, **who, ACCESS="none")
+
+
+async def test_a_new_owner_is_led_out_of_the_former_owners_job(admin, alice, one):
+    await accepted(admin, "backupjob-create", BACKUP_VMS="0")
+    assert "Run now" not in (await submit(alice, "vm-backup", 0))["error"]
+    await one("backupjob.chown", 0, await one("user.allocate", "bob", "secret", "core", [1]), 1)
+    assert (await read(alice, "vm-backups", id=0))["may_join"]
+    assert "Back up nightly" in (await submit(alice, "vm-backup", 0))["error"]
+    form = await describe(alice, "backupjob-add-vms", BACKUP_VMS="0")
+    assert "takes web from a job" in form["notes"][-1]
+    await accepted(alice, "backupjob-add-vms", BACKUP_VMS="0")

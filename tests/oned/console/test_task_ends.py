@@ -10,6 +10,8 @@ from oned.model.tables import orders
 from oned.resources.datastores import measurements
 from oned.resources.hosts import reports
 from oned.resources.reactions import results
+from oned.resources.vms import lifecycle
+from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.history import transitions
 from oned.resources.vms.methods import backup_queue, due_actions
 from oned.resources.vms.model import Vm
@@ -272,3 +274,70 @@ async def test_a_scheduled_action_is_refused_once_with_its_cause_and_then_ends(
     await zone.decide(due_actions.run_due, admin.api.internals.registry, vm)
     await zone.finish(running=True)
     assert await zone.ends("Reboot") == [("refused", cause, None), ("done", "", 0)]
+
+
+async def test_a_refused_backup_has_one_result_and_a_retry_adds_only_its_own_time(zone, one, vm):
+    store = await one("datastore.allocate", RESTIC, -1)
+    job = await one("backupjob.allocate", f"NAME=nightly BACKUP_VMS={vm} DATASTORE_ID={store}")
+    for method in ("backupjob.backup", "backupjob.retry"):
+        zone.wait(5)
+        await one(method, job)
+        zone.wait(1)
+        await zone.decide(backup_queue.visit, vm)
+    ends = await zone.ends("Back up", id=vm, group="failed")
+    assert [status for status, _, _ in ends] == ["refused", "refused"]
+    assert ends == await zone.ends("Back up", id=vm)
+    assert (await zone.admin.view(view="backupjob", id=job))["data"]["seconds"] // 60 == 2
+
+
+async def test_an_owner_is_told_that_her_vm_was_recreated(zone, one, alice):
+    vm = await zone.boot()
+    await one("vm.chown", vm, 2, 1)
+
+    def recreate(call):
+        with Draft(call) as draft:
+            lifecycle.start(draft, draft.edit(Vm, vm), lifecycle.create("rebuild"), cause="fenced")
+
+    await zone.decide(recreate)
+    await one("vm.deploy", vm, 1)
+    await zone.finish()
+    (failure,) = (await alice.view(view="recent-activity"))["data"]["failures"]
+    assert "node-0 failed, so the VM was reset to its images" in failure["reason"]
+    assert failure["reason"] in [row["reason"] for row in await zone.rows(alice, id=vm)]
+
+
+@pytest.mark.parametrize("by_job", [True, False])
+@pytest.mark.parametrize(
+    "change",
+    [
+        ("vm.rename", 0, "shop"),
+        ("vm.chown", 0, 0, 0),
+        ("vm.lock", 0, 1, False),
+        ("vm.action", "suspend", 0),
+        ("user.enable", 2, False),
+        ("datastore.delete", 100),
+    ],
+)
+async def test_a_backup_is_promised_exactly_if_it_would_begin(zone, one, alice, by_job, change):
+    await one("image.allocate", "NAME=data TYPE=DATABLOCK SIZE=10", 1)
+    await zone.finish()
+    vm = await zone.boot("db", "DISK=[IMAGE_ID=0]")
+    await one("vm.chown", vm, 2, 1)
+    await one("datastore.allocate", RESTIC, -1)
+    hers = type(one)(zone.admin.api.port, "alice:secret")
+    if by_job:
+        await hers("backupjob.allocate", "NAME=nightly BACKUP_VMS=0 DATASTORE_ID=100")
+    else:
+        await hers("vm.schedadd", vm, "SCHED_ACTION=[ACTION=backup, ARGS=100, TIME=+30]")
+    await one(*change)
+    await zone.finish()
+    (row,) = (await zone.admin.view(view="backup-coverage"))["data"]["rows"]
+    if by_job:
+        job = (await zone.admin.view(view="backupjob", id=0))["data"]
+        assert row["obstacle"] == job["obstacle"] + job["members"]["rows"][0]["obstacle"]
+        await one("backupjob.backup", 0)
+    else:
+        zone.wait(1)
+        await zone.decide(due_actions.run_due, zone.admin.api.internals.registry, vm)
+    await zone.decide(backup_queue.visit, vm)
+    assert bool(row["obstacle"]) == (BACKUPS.get(zone.database, vm) is None)

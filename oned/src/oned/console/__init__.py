@@ -20,6 +20,7 @@ in the login cookie, and a *viewer* is a logged-in user's access to the API.
 - ``problems`` presents the problems of the zone and its objects.
 - ``forecasts`` caches which VMs would restart if their host failed.
 - ``backup_facts`` reads when VMs were backed up, and when their jobs run.
+  ``backup_obstacles`` predicts which planned backups would be refused.
 - ``capacity`` adds up storage, and ``audience`` finds who may use an object.
 - ``names`` looks up names of objects, ``tasks`` labels calls, and ``messages`` rewords stored
   errors.

@@ -41,11 +41,12 @@ _TABLES = (
 
 
 def group_of(outlook: Outlook) -> str:
-    """Return "protected" if a VM would restart, else "unprotected" if its policy is to wait, and
-    "blocked" if only something else is in the way.
+    """Return "protected" if a VM would restart, or "recreated" if it would lose its data then.
+
+    If it would stay down, return "unprotected" if its policy is to wait, and otherwise "blocked".
     """
     if not outlook.obstacles:
-        return "protected"
+        return "recreated" if outlook.is_recreated else "protected"
     return "unprotected" if Cause.POLICY in outlook.obstacles else "blocked"
 
 

@@ -27,7 +27,6 @@ PHRASES = {
     "meets SCHED_DS_REQUIREMENTS": "meets the VM's placement requirements",
     "the VM_MAD with which": "the hypervisor with which",
     "No other host with VM_MAD ": "No other host with the hypervisor ",
-    "because its VM_MAD is ": "because its hypervisor is ",
     " without --live": " with a pause",
 }
 

@@ -19,7 +19,7 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 
 from oned.api.channels.http_access import Refusal
-from oned.console import forms
+from oned.console import backup_obstacles, forms
 from oned.console.forms import dry_runs, results
 from oned.console.forms.base import FORMS, ApiCall, Form
 from oned.console.forms.fields import Refused
@@ -95,6 +95,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
         if (failure := verdict.failure) is None:
             await results.add_to(shown, form, verdict.drafted)
+            shown["notes"] += await backup_obstacles.notes_on_change(viewer, verdict.drafted)
             shown["notes"] += await form.forecast(call)
     except Failure as error:
         failure = error

@@ -85,8 +85,14 @@ def test_a_leader_without_earlier_samples_reports_the_same_load(cloud):
     assert (after.load, after.memory_kb) == (before.load, before.memory_kb)
 
 
+@pytest.mark.parametrize(("vcpu", "cores"), [("", 1), ("VCPU=2", 2)])
+def test_a_vm_uses_no_more_cores_than_it_has_vcpus(cloud, vcpu, cores):
+    cloud.run(f"CPU=6 {vcpu} MEMORY=64")
+    assert 0.5 * cores < max(cloud.sample()[1].load for _ in range(30)) / 10_000 <= cores
+
+
 def test_an_overcommitted_host_uses_no_more_than_it_has(cloud):
-    cloud.run("CPU=64 MEMORY=65536", enforce=False)
+    cloud.run("CPU=64 VCPU=64 MEMORY=65536", enforce=False)
     host, _ = cloud.sample()
     assert (host.used_cpu, host.free_cpu, host.free_memory_kb) == (800, 0, 0)
     assert [node.free_kb for node in host.nodes] == [0, 0]

@@ -117,12 +117,21 @@ class RemoveFencing(Form):
 class _SetPolicy(Form):
     """The base of the forms that set the HA_POLICY of a VM or a cluster."""
 
+    def _inherited(self) -> str:
+        """Return the policy that applies if none is chosen, or "" if the user cannot know it."""
+        raise NotImplementedError
+
+    def _chosen(self) -> str:
+        """Return the policy that would apply after the submit, or "" if it is unknown."""
+        return self.values["HA_POLICY"] or self._inherited()
+
     def warning(self) -> str:
         """Return a warning if the chosen policy can discard data, and otherwise ""."""
-        return _LOSES_DATA if self.values["HA_POLICY"] == policy.RECREATE else ""
+        return _LOSES_DATA if self._chosen() == policy.RECREATE else ""
 
-    def _field(self, template: Template, inherited: Option, hint: str) -> Field:
-        """Build the field for the policy in ``template``. ``inherited`` is the option for none."""
+    def _field(self, template: Template, label: str, hint: str) -> Field:
+        """Build the field for the policy in ``template``. ``label`` names the option for none."""
+        inherited = Option("", label, availability.POLICIES.get(self._inherited(), ""))
         options = [inherited, *(Option(*pair) for pair in availability.POLICIES.items())]
         current = HA_POLICY.read(template.get("HA_POLICY"), "")
         return Field("HA_POLICY", "If the host fails", HA_POLICY, current, hint, options=options)
@@ -139,17 +148,21 @@ class SetVmPolicy(_SetPolicy, VmForm):
     def fields(self) -> Iterator[Field]:
         """Ask for the VM's own policy."""
         hint = "A restart needs shared storage, and fencing for the host."
-        yield self._field(self.vm.template, Option("", availability.INHERITED), hint)
+        yield self._field(self.vm.template, availability.INHERITED, hint)
+
+    def _inherited(self) -> str:
+        """Return the policy of the VM's cluster, or "" if the user cannot know it."""
+        return availability.inherited_policy(self.viewer.call(), self.vm)
 
     def notes(self) -> list[str]:
         """Return a note if the VM's files would keep the chosen policy from restarting it."""
-        if self.values["HA_POLICY"] in ("", policy.NONE):
+        if self._chosen() in ("", policy.NONE):
             return []
         call = self.viewer.call()
         changed = call.load(Vm, self.id)
         changed.template.set("HA_POLICY", self.values["HA_POLICY"])
-        reason = availability.storage_obstacle(call, changed)
-        return [f"{reason}, so it would still wait for that host."] if reason else []
+        reasons = availability.known_outlook(call, changed).obstacles.values()
+        return [f"{reason}, so it would still wait for that host." for reason in reasons]
 
     def call(self) -> ApiCall:
         return self._update("one.vm.update")
@@ -162,10 +175,13 @@ class SetClusterPolicy(_SetPolicy):
     def fields(self) -> Iterator[Field]:
         """Ask for the cluster's policy."""
         template = template_of(self.viewer.document("one.cluster.info", self.id))
-        call = self.viewer.call()
-        of_zone = availability.POLICIES[call.config.ha.policy] if call.caller.is_admin else ""
         hint = "For all VMs of the cluster that have no policy of their own"
-        yield self._field(template, Option("", "The zone's default", of_zone), hint)
+        yield self._field(template, "The zone's default", hint)
+
+    def _inherited(self) -> str:
+        """Return the zone's policy to an administrator, and "" to others."""
+        call = self.viewer.call()
+        return call.config.ha.policy if call.caller.is_admin else ""
 
     def call(self) -> ApiCall:
         return self._update("one.cluster.update")

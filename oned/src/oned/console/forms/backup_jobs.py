@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from oned.console import backup_facts
 from oned.console.backup_facts import VmFacts
+from oned.console.backup_obstacles import Obstacles
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import free_name, name_field
 from oned.console.forms.fields import Field, Option, PartialOptions, Refused, options_of
@@ -81,7 +82,7 @@ class _ChoosesVms(Form):
         self.viewer.call().require(BackupJob.KIND.level, "A backup job")
         self.job = await self._load_job()
         visible = await Names(self.viewer).visible("vm", self._new_ids())
-        self.joining = await backup_facts.of_vms(self.viewer, sorted(visible), {})
+        self.joining = await backup_facts.of_vms(self.viewer, sorted(visible))
 
     async def _load_job(self) -> BackupJob:
         """Return the job that the VMs would join: by default a blank one that keeps 7 backups."""
@@ -151,6 +152,9 @@ class _ChoosesVms(Form):
             notes.append("Only the job will back up these VMs, and its settings replace theirs.")
             if self.job.oid >= 0 and self.job.uid != self.viewer.uid:
                 notes.append(f"It fails for VMs that its owner, {self.job.uname}, may not manage.")
+        leaving = [oid for oid, vm in self.joining.items() if vm.job not in (-1, self.job.oid)]
+        if names := await Names(self.viewer).summary("vm", leaving):
+            notes.append(f"This takes {names} from a job whose owner has lost access.")
         reader = self.viewer.services.database.reader
         scheduled = []
         for oid in self.joining:
@@ -217,7 +221,9 @@ class AddVms(CreateJob):
         yield from super().fields() if self._is_new else [self._vms_field()]
 
     def notes(self) -> list[str]:
-        """Return a note if the chosen existing job has no schedule."""
+        """Return a note if the chosen existing job cannot run, or has no schedule."""
+        if not self._is_new and (obstacle := Obstacles(self.viewer.call()).of_job(self.job)):
+            return [f"This job's backups would be refused. {obstacle}"]
         if self._is_new or backup_facts.next_run(self.viewer.call(), self.job):
             return []
         return ["This job is not scheduled. Choose Set time on its page."]

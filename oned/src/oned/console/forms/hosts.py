@@ -16,7 +16,8 @@ from oned.console.forms.fields import Field, options_of
 from oned.console.viewer import parse
 from oned.model.calls import wording
 from oned.model.calls.failures import Code, Failure, FailureKind
-from oned.resources.hosts.model import DRIVERS
+from oned.model.tables.orders import DUMMY
+from oned.resources.hosts.model import DRIVERS, Host
 from oned.template import types
 
 _ENABLE = 0
@@ -89,6 +90,9 @@ class Check(Form):
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:  # noqa: ARG002
         """Return notes that count the problems and name the skipped tests; none if all passed."""
+        host = self.viewer.call().load(Host, self.id)
+        if not host.target or host.target.driver == DUMMY:
+            return [f"Nothing was checked, because its hypervisor is {host.vm_mad}."]
         if not isinstance(self.viewer.last_answer, str):  # A receipt keeps only an ID.
             return ["The report was lost. Check again to see whether any test is skipped."]
         report = parse(self.viewer.last_answer)

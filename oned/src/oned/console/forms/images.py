@@ -12,7 +12,8 @@ from lxml import etree
 
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
-from oned.console.forms.fields import Field, Option, options_of
+from oned.console.forms.fields import Field, Option
+from oned.console.forms.vm_base import DATASTORE_FAULTS, datastore_options
 from oned.console.viewer import Viewer
 from oned.model.calls import wording
 from oned.resources import datastores
@@ -41,19 +42,15 @@ def _free(store: etree._Element) -> str:
 def datastore_field(viewer: Viewer, *, for_files: bool = False) -> Field:
     """Build the field that selects an image datastore, or a file datastore if ``for_files``.
 
-    It defaults to the first datastore whose capacity has been measured.
+    It defaults to the first working datastore whose capacity has been measured.
     """
-    wanted = str(int(datastores.Type.FILE_DS if for_files else datastores.Type.IMAGE_DS))
-    options = options_of(
-        viewer,
-        "one.datastorepool.info",
-        keep=lambda store: store.findtext("TYPE") == wanted,
-        detail=_free,
-    )
+    wanted = datastores.Type.FILE_DS if for_files else datastores.Type.IMAGE_DS
+    options = datastore_options(viewer, wanted, _free)
+    unfit = ("", *DATASTORE_FAULTS.values())
     return Field(
         "FILE_DATASTORE" if for_files else "DATASTORE_ID",
         "File datastore" if for_files else "Datastore",
-        default=next((option.value for option in options if option.detail), ""),
+        default=next((option.value for option in options if option.detail not in unfit), ""),
         is_required=True,
         options=options,
         supplies=("datastore_id",),

@@ -11,10 +11,13 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from functools import cached_property
 
+from oned.console import backup_facts
+from oned.console.backup_obstacles import Obstacles
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused, declared
 from oned.console.forms.vm_base import VmForm, as_vector, backup_datastore, disk_name
 from oned.model.access.permissions import Right
+from oned.model.calls import access
 from oned.model.common import verbs
 from oned.resources.images import Image
 from oned.resources.vm_sets.backupjobs.model import BackupJob
@@ -43,10 +46,19 @@ class BackUp(VmForm):
         """
         job = self.viewer.call().peek(BackupJob, self.vm.backups.job)
         if job and self.id in job.vms:
-            raise Refused("", "This VM is in a backup job. Choose Run now on the job's page")
+            raise Refused("", f"This VM is in a backup job. {self._advice(job)}")
         yield backup_datastore(self.viewer, self.vm.backups.config.get("LAST_DATASTORE_ID", ""))
         if self.vm.backups.chain >= 0:
             yield Field("RESET", "Begin a new chain with a full backup", types.BOOLEAN, "NO")
+
+    def _advice(self, job: BackupJob) -> str:
+        """Return how the user can have the VM's job run, or why that would be refused."""
+        call = self.viewer.call()
+        if obstacle := Obstacles(call).plan(backup_facts.of_vm(self.vm.body()))["obstacle"]:
+            return str(obstacle)
+        if call.may(access.needs(Right.MANAGE, job, job.KIND, lock=False)):
+            return "Choose Run now on the job's page"
+        return "Ask the job's owner or an administrator to run it"
 
     def notes(self) -> list[str]:
         """Return notes on which disks are saved, and on whether the backup will be scheduled."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cached_property
 
 from lxml import etree
@@ -27,6 +27,8 @@ _SIZES = {
 }
 SIZES = tuple(_SIZES)
 _REASONS_SHOWN = 5
+DATASTORE_FAULTS = {"error": "has an error", "disabled": "disabled"}
+"""The detail of an option, by the state of a datastore that should not be proposed."""
 _USABLE = {str(it.value) for it in (images.State.READY, images.State.USED)}
 
 
@@ -138,12 +140,30 @@ def iso_field(viewer: Viewer, supplies: tuple[str, ...] = ()) -> Field:
     )
 
 
+def datastore_options(
+    viewer: Viewer,
+    wanted: datastores.Type,
+    detail: Callable[[etree._Element], str] = lambda _store: "",
+) -> list[Option]:
+    """Return options for the visible datastores of a type, with those that have a detail first.
+
+    Those that are disabled or have an error say so instead, and come last.
+    """
+    options = options_of(
+        viewer,
+        "one.datastorepool.info",
+        keep=lambda store: store.findtext("TYPE") == str(wanted.value),
+        detail=lambda store: (
+            DATASTORE_FAULTS.get(summaries.datastore_row(store)["state"]) or detail(store)
+        ),
+    )
+    options.sort(key=lambda option: (option.detail in DATASTORE_FAULTS.values(), not option.detail))
+    return options
+
+
 def backup_datastore(viewer: Viewer, default: str = "") -> Field:
     """Build the field that selects a backup datastore. An unlisted ``default`` is ignored."""
-    code = str(datastores.Type.BACKUP_DS.value)
-    options = options_of(
-        viewer, "one.datastorepool.info", keep=lambda store: store.findtext("TYPE") == code
-    )
+    options = datastore_options(viewer, datastores.Type.BACKUP_DS)
     if default not in {option.value for option in options}:
         default = ""
     return Field(

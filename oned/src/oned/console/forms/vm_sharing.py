@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 
-from oned.console import audience
+from oned.console import audience, backup_obstacles
 from oned.console.forms.base import ApiCall, Send
 from oned.console.forms.fields import Field, Option, options_of
 from oned.console.forms.sharing import EVERYBODY, OWN_GROUP
@@ -17,6 +17,7 @@ from oned.console.forms.vm_base import VmForm
 from oned.model.access.acl import ALL, INDIVIDUAL, Rule
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import KEEP, Right
+from oned.model.access.rules import Rules
 from oned.model.accounts.users import User
 from oned.model.calls import access
 from oned.resources.accounts import acls
@@ -156,6 +157,17 @@ class ShareVm(VmForm):
     def _outdated_rules(self) -> list[int]:
         """Return the IDs of the chosen user's rules that give other rights than the wanted ones."""
         return [rule.oid for rule in self._user_rules if rule.rights != self._wanted]
+
+    async def forecast(self, _call: ApiCall) -> list[str]:
+        """Return a note if deleting a user's ACL rules stops the VM's backups."""
+        if self._who != _ONE_USER or "ACCESS" not in self.changed or Right.MANAGE in self._wanted:
+            return []
+        call = self.viewer.call()
+        deleted = self._outdated_rules()
+        kept = Rules(
+            (rule for rule in call.rules.rules if rule.oid not in deleted), zone_id=call.zone_id
+        )
+        return await backup_obstacles.notes_on_change(self.viewer, [self.vm], kept)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
         """Delete the user's outdated rules, except ``answer``, which the first call has handled."""

@@ -1,13 +1,14 @@
 // What the lists and pages of VMs show of backup jobs.
 
 import { toUtc } from "./daytime.js";
+import { h } from "./dom.js";
 import { moment, plural } from "./format.js";
 import { formButton } from "./forms.js";
-import { link, muted, named } from "./widgets.js";
+import { badge, link, muted, named } from "./widgets.js";
 
 /**
  * @typedef {{live: {level: number}}} Page
- * @typedef {{id: number, job: number, visible_job?: {name: string, next_run: number | null} | null, next_own?: number}} Plan
+ * @typedef {{id: number, job: number, visible_job?: {name: string, next_run: number | null} | null, next_own?: number | null, obstacle?: string}} Plan
  */
 
 /** Below this zone level, a server may lack the views and forms of backup jobs. */
@@ -28,9 +29,13 @@ export function openJob({ id }) {
 export const nightlyButton = (page, ids, { style = "small", subject = plural(ids.length, "VM") } = {}) =>
   hasJobs(page) && formButton("Back up nightly", { form: "backupjob-add-vms", values: { BACKUP_VMS: ids.join(","), ...atNight() } }, { style, subject, done: openJob });
 
+/** Says why a planned backup would not be taken. @param {string} obstacle */
+export const blocked = (obstacle) => [badge("bad", "Blocked"), h("small.note.whole", obstacle)];
+
 /** Says when a VM is backed up next: by its job if it has one, or else by its own schedule. @param {Plan} vm */
-export function nextBackup({ id, job, visible_job, next_own }) {
+export function nextBackup({ id, job, visible_job, next_own, obstacle }) {
+  if (obstacle) return blocked(obstacle);
   if (job < 0) return link(`vms/${id}/schedule`, next_own ? moment(next_own) : "Not scheduled");
-  if (!visible_job) return muted("When its backup job runs");
+  if (!visible_job) return muted("Unknown: its job is not shared with you");
   return named(link(`backupjobs/${job}`, visible_job.next_run ? moment(visible_job.next_run) : "Its job is not scheduled"), `${visible_job.name} · #${job}`);
 }

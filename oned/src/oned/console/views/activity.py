@@ -313,7 +313,7 @@ def _object(names: Names, noun: str, oid: int) -> Json:
 def _of_failure(names: Names, failure: Json) -> Json:
     """Complete the event row of a stored failure with its status and object."""
     subject = _object(names, failure["source"][0], failure["id"])
-    return failure | {"result": "failed", "status": "failed", "object": subject, "others": []}
+    return {"result": "failed", "status": "failed", "object": subject, "others": []} | failure
 
 
 def _with_state(row: Json, state: TaskState) -> Json:

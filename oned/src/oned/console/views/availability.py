@@ -19,7 +19,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure
 from oned.resources.clusters import Cluster
-from oned.resources.reactions.fencing.forecast import Outlook
+from oned.resources.reactions.fencing.forecast import Cause, Outlook
 from oned.resources.vms.ha import policy
 from oned.resources.vms.lifecycle import store
 from oned.resources.vms.model import Vm
@@ -33,19 +33,33 @@ POLICIES = {
 """The label of each HA_POLICY."""
 INHERITED = "The cluster's default"
 
-_GROUPS = ("blocked", "unprotected", "protected")
+_GROUPS = ("blocked", "unprotected", "recreated", "protected")
 
 
-def storage_obstacle(call: Call, vm: Vm) -> str:
-    """Return why a VM's files keep it on its host, or "" if they do not or it has no host.
+def inherited_policy(call: Call, vm: Vm) -> str:
+    """Return the HA_POLICY of a VM's cluster, or "" if it is on no host.
 
-    Only a VM's own RECREATE policy overcomes local files here, so the answer does not reveal the
-    cluster's policy.
+    Only the VM's owner and administrators may know it. Others get "".
     """
-    if not vm.lifecycle_state.is_on_host:
-        return ""
-    run = store.load(Draft(call), vm)
-    return "" if _own_policy(vm) and policy.may_recreate(run) else policy.obstacle(run)
+    if vm.lifecycle_state.is_on_host and (call.caller.is_admin or call.caller.uid == vm.uid):
+        return policy.of_cluster(call, vm.current_history.cid)
+    return ""
+
+
+def known_outlook(call: Call, vm: Vm) -> Outlook:
+    """Return the outlook that follows from a VM's files and its policy, ignoring all hosts.
+
+    The policy is "" if it is inherited and unknown to the caller.
+    """
+    known = _own_policy(vm) or inherited_policy(call, vm)
+    if vm.lifecycle_state.is_on_host:
+        run = store.load(Draft(call), vm)
+        if reason := policy.obstacle(run):
+            is_recreated = bool(known) and policy.may_recreate(run)
+            return Outlook(
+                vm.name, known, {} if is_recreated else {Cause.STORAGE: reason}, is_recreated
+            )
+    return Outlook(vm.name, known, {}, is_recreated=False)
 
 
 def _own_policy(vm: Vm) -> str:
@@ -57,7 +71,7 @@ def _describe(outlook: Outlook) -> Json:
     """Return an outlook's group, policy and reasons as pages show them."""
     return {
         "group": group_of(outlook),
-        "policy": POLICIES[outlook.policy],
+        "policy": POLICIES.get(outlook.policy, INHERITED),
         "is_recreated": outlook.is_recreated,
         "reasons": [
             {"cause": cause, "text": wording.sentence(messages.plain(reason))}
@@ -83,18 +97,23 @@ class VmAvailabilityView(Paced):
         """Return the VM's ``policy``, and the ``reasons`` against a restart.
 
         Only an administrator gets the full outlook of a running VM, which has a ``group``.
-        Otherwise the answer follows from the VM alone.
+        Otherwise the answer follows from the VM and its policy. ``is_local`` says that local files
+        keep it from restarting with its data.
         """
         call = self.viewer.call()
         vm = call.load_authorized(Vm, self.query.id, Right.USE, lock=False)
-        own = _own_policy(vm)
+        full = None
         if call.caller.is_admin and vm.lifecycle_state.is_on_host:
-            if outlook := await self.shared.forecasts.of_vm(self.viewer, self.shared.journal, vm):
-                return _describe(outlook) | {"is_inherited": not own}
-            vm = call.load(Vm, vm.oid)  # It may have left its host meanwhile.
-        reason = storage_obstacle(call, vm)
-        reasons = [{"cause": "storage", "text": wording.sentence(reason)}] if reason else []
-        return {"policy": POLICIES.get(own, INHERITED), "reasons": reasons}
+            full = await self.shared.forecasts.of_vm(self.viewer, self.shared.journal, vm)
+            if full is None:
+                vm = call.load(Vm, vm.oid)  # It may have left its host meanwhile.
+        outlook = full or known_outlook(call, vm)
+        return _describe(outlook) | {
+            "group": full and group_of(full),
+            "is_inherited": bool(outlook.policy) and not _own_policy(vm),
+            "is_local": outlook.is_recreated
+            or (Cause.STORAGE in outlook.obstacles and not vm.read_only),
+        }
 
 
 class AvailabilityCountsView(Paced):

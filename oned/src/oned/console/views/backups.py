@@ -6,11 +6,13 @@ A *run* of a job backs up each of its VMs once. A *row* is the dict for one line
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable, Iterable
 from functools import cached_property
+from typing import TypeVar
 
-from oned.console import backup_facts, messages, search
+from oned.console import backup_facts, backup_obstacles, messages, search
 from oned.console.backup_facts import VmFacts
+from oned.console.backup_obstacles import Obstacles
 from oned.console.names import Names
 from oned.console.selection import BATCH, Pool, Selection
 from oned.console.views import columns
@@ -24,13 +26,14 @@ from oned.model.common.lists import ALL, FROM_START, TO_END
 from oned.resources.settings.backup_settings import Backups
 from oned.resources.vm_sets.backupjobs.attributes import DATASTORE_ID
 from oned.resources.vm_sets.backupjobs.model import BackupJob
-from oned.resources.vms.attributes.schedules import BACKUP
 from oned.resources.vms.backups.rows import FAILURES
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
+from oned.resources.vms.schedules.model import JOB_SCHEDULES
 from oned.transactions.fair_scheduling import pause
 
-JOB_TABLES = (BackupJob.KIND.table, JOB_SCHEDULES.name)
+_T = TypeVar("_T")
+
+JOB_TABLES = (BackupJob.KIND.table, JOB_SCHEDULES.name, *backup_obstacles.TABLES)
 
 _JOBS = Pool(
     BackupJob.KIND,
@@ -46,7 +49,7 @@ _AGES = ("missing", "outdated", "unknown", "recent")
 
 def visible_job(call: Call, oid: int) -> Json | None:
     """Return the row of a backup job, or None if it does not exist or the user may not see it."""
-    job = BackupJob.load(call.reader, oid) if oid >= 0 else None
+    job = call.peek(BackupJob, oid)
     if job and call.may(access.needs(Right.USE, job, job.KIND, lock=False)):
         return _job_row(call, job)
     return None
@@ -67,9 +70,20 @@ def _job_row(call: Call, job: BackupJob) -> Json:
         "failed": len(job.error_vms),
         "is_running": job.is_running,
         "last_run": job.last_backup_time,
-        "seconds": job.last_backup_duration,
         "next_run": backup_facts.next_run(call, job),
     }
+
+
+def _job_details(call: Call, obstacles: Obstacles, job: BackupJob) -> Json:
+    """Return how long a job's last run took, and why its next would be refused, or ""."""
+    return {"seconds": backup_facts.seconds_run(call, job), "obstacle": obstacles.of_job(job)}
+
+
+async def _read_vms(view: View, ids: Iterable[int], extract: Callable[[str], _T]) -> dict[int, _T]:
+    """Return what ``extract`` reads from each VM's XML, from the server's cache where possible."""
+    snapshot = view.viewer.versions(rules.TABLE)
+    cached = view.shared.cache.column(Vm.KIND.table, extract, snapshot)
+    return await backup_facts.read_vms(view.viewer, ids, extract, cached)
 
 
 def _last_failure(call: Call, vm: int) -> str:
@@ -88,16 +102,18 @@ class JobsView(View):
         return Selection(self.viewer, self.shared.cache, _JOBS, filters)
 
     def stamp(self) -> Hashable:
-        """Return a value that changes with any job or its schedule."""
+        """Return a value that changes with any job, its schedule, a user or a datastore."""
         return self.viewer.versions(*JOB_TABLES)
 
     async def read(self) -> Json:
         """Return one page of the jobs that match the search, and their number."""
         await self._jobs.refresh()
+        call = self.viewer.call()
+        obstacles = Obstacles(call)
         rows = []
         for oid in self._jobs.ids("", self.query.offset, self.query.limit):
-            if row := visible_job(self.viewer.call(), oid):
-                rows.append(row)
+            if row := visible_job(call, oid):
+                rows.append(row | _job_details(call, obstacles, call.view(BackupJob, oid)))
             await pause()
         Names(self.viewer).add(rows, datastore="datastore")
         counts = self._jobs.counts()
@@ -107,10 +123,16 @@ class JobsView(View):
 class JobView(View):
     """The backup job ``query.id``."""
 
+    _shown_vms: tuple[int, ...] = ()
+
     def stamp(self) -> Hashable:
-        """Return a value that changes with the job, or with any job's schedule."""
-        changed = self.shared.journal.of(BackupJob.KIND.table, self.query.id)
-        return changed, self.viewer.versions(JOB_SCHEDULES.name)
+        """Return a value that changes with the job, its shown VMs, schedules and obstacles."""
+        journal = self.shared.journal
+        return (
+            journal.of(BackupJob.KIND.table, self.query.id),
+            tuple(journal.of(Vm.KIND.table, oid) for oid in self._shown_vms),
+            self.viewer.versions(JOB_SCHEDULES.name, *backup_obstacles.TABLES),
+        )
 
     async def read(self) -> Json:
         """Return the job with its schedules, and a page of its VMs, the failed ones first.
@@ -130,12 +152,21 @@ class JobView(View):
         )
         ids = sorted(job.vms, key=lambda oid: oid not in job.error_vms)
         rows = []
-        for oid in ids[query.offset : query.offset + query.limit]:
+        obstacles = Obstacles(call)
+        self._shown_vms = tuple(ids[query.offset : query.offset + query.limit])
+        vms = (
+            {}
+            if obstacles.of_job(job)
+            else await _read_vms(self, self._shown_vms, backup_facts.of_vm)
+        )
+        for oid in self._shown_vms:
             name = names.of("vm", oid)
             cause = _last_failure(call, oid) if name and oid in job.error_vms else ""
-            rows.append({"id": oid, "name": name, "status": statuses.get(oid), "cause": cause})
+            row: Json = {"id": oid, "name": name, "status": statuses.get(oid), "cause": cause}
+            row["obstacle"] = obstacles.of_member(job, vms[oid]) if name and oid in vms else ""
+            rows.append(row)
         lacks_cause = any(row["status"] == "failed" and not row["cause"] for row in rows)
-        summary = _job_row(call, job)
+        summary = _job_row(call, job) | _job_details(call, obstacles, job)
         names.add([summary], datastore="datastore")
         fields = ("id", "time", "period", "days", "end_type", "end_value")
         return summary | {
@@ -171,64 +202,62 @@ class CoverageView(Paced):
         return Selection(self.viewer, self.shared.cache, POOLS["backups"])
 
     def changes(self) -> Hashable:
-        """Return a value that changes with any VM, image or backup job."""
+        """Return a value that changes with any VM, image, backup job, user or datastore."""
         return self.viewer.versions(Vm.KIND.table, "image_pool", *JOB_TABLES)
 
     async def read(self) -> Json:
         """Return a page of the matching VMs, the most urgent first, and the count of each group."""
         query = self.query
-        vms = await self._read_vms()
+        await self._vms.refresh()
+        images_by_vm = await _read_vms(self, self._vms.ordered(""), backup_facts.image_ids)
         await self._backups.refresh()
         times = await self._backups.values(backup_facts.restore_point)
         recent_since = self.viewer.services.now() - query.seconds
         groups: dict[str, list[tuple[int, int, str]]] = {name: [] for name in _AGES}
-        for position, (oid, vm) in enumerate(vms.items()):
-            last, group = _last_backup(vm, times, recent_since)
+        for position, (oid, images) in enumerate(images_by_vm.items()):
+            last, group = _last_backup(images, times, recent_since)
             groups[group].append((last, oid, group))
             if position % BATCH == 0:
                 await pause()
         matching = [
             entry for name in _AGES if query.group in ("", name) for entry in sorted(groups[name])
         ]
+        call = self.viewer.call()
+        obstacles = Obstacles(call)
         jobs: dict[int, Json | None] = {}
         rows = []
-        for last, oid, group in matching[query.offset : query.offset + query.limit]:
-            call = self.viewer.call()
-            vm = vms[oid]
+        shown = matching[query.offset : query.offset + query.limit]
+        vms = await _read_vms(self, [oid for _, oid, _ in shown], backup_facts.of_vm)
+        for last, oid, group in shown:
+            if (vm := vms.get(oid)) is None:
+                continue
             if vm.job not in jobs:
                 jobs[vm.job] = visible_job(call, vm.job)
-            rows.append(_vm_row(call, oid, vm, jobs[vm.job]) | {"last": last, "group": group})
+            row = _vm_row(call, oid, vm, jobs[vm.job]) | obstacles.plan(vm)
+            rows.append(row | {"last": last, "group": group})
             await pause()
         counts = {name: len(entries) for name, entries in groups.items()}
         return {"rows": rows, "counts": counts, "total": len(matching)}
 
-    async def _read_vms(self) -> dict[int, VmFacts]:
-        """Return the facts of the matching VMs by ID, from the server's cache where possible."""
-        await self._vms.refresh()
-        ids = self._vms.ordered("")
-        snapshot = self.viewer.versions(rules.TABLE)
-        cached = self.shared.cache.column(Vm.KIND.table, backup_facts.of_vm, snapshot)
-        return await backup_facts.of_vms(self.viewer, ids, cached)
 
-
-def _last_backup(vm: VmFacts, times: dict[int, int], recent_since: int) -> tuple[int, str]:
+def _last_backup(
+    images: tuple[int, ...], times: dict[int, int], recent_since: int
+) -> tuple[int, str]:
     """Return the time of a VM's last visible backup, or 0, and the VM's group in ``_AGES``.
 
     ``times`` has the restore point of each visible backup. The group is "unknown" if none is
     recent, and the VM's newest backup is hidden from the user.
     """
-    last = max((times.get(image, 0) for image in vm.images), default=0)
+    last = max((times.get(image, 0) for image in images), default=0)
     if last and last >= recent_since:
         return last, "recent"
-    if vm.images and max(vm.images) not in times:
+    if images and max(images) not in times:
         return last, "unknown"
     return last, "outdated" if last else "missing"
 
 
 def _vm_row(call: Call, oid: int, vm: VmFacts, job: Json | None) -> Json:
-    """Return a VM's names, last failure and next backup. ``job`` is the row of its visible job."""
-    actions = SCHEDULES.find(call.reader, vm=oid) if call.has(SCHEDULES.level) else []
-    times = [action.time for action in actions if action.action == BACKUP and action.is_pending]
+    """Return a VM's names, last failure and job. ``job`` is the row of its visible job."""
     return {
         "id": oid,
         "name": vm.name,
@@ -236,5 +265,4 @@ def _vm_row(call: Call, oid: int, vm: VmFacts, job: Json | None) -> Json:
         "cause": _last_failure(call, oid),
         "job": vm.job,
         "visible_job": job,
-        "next_own": min(times, default=None),
     }

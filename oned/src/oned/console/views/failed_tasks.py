@@ -14,6 +14,7 @@ from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.tasks import TASKS, Status, Subject, Task
 from oned.resources.vms.history import lines
+from oned.resources.vms.history.events import SCHEDULE, Stage
 from oned.resources.vms.history.lines import Line
 from oned.resources.vms.methods import endings
 
@@ -23,8 +24,16 @@ _STARTS_TRIED = 2
 
 
 def of_line(oid: int, line: Line) -> Json:
-    """Return the row for an error in the log of the VM ``oid``."""
-    row = {"key": f"{oid}-{line.number}", "source": ("vm", line.number), "id": oid, "vm": oid}
+    """Return the row for an error in the log of the VM ``oid``.
+
+    A task that the leader could not begin is "refused", as in the row of its audit record.
+    """
+    row: Json = {"key": f"{oid}-{line.number}", "source": ("vm", line.number), "id": oid, "vm": oid}
+    for event in line.events:
+        if event.stage is Stage.REFUSED:
+            row |= {"status": "refused", "seconds": None, "via": "server", "author": "a schedule"}
+            if event.kind != SCHEDULE:
+                row |= {"task": labels.of_operation(event.kind), "author": "a job or schedule"}
     return row | {"time": line.time, "reason": messages.plain(line.message)}
 
 

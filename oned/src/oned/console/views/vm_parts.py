@@ -11,7 +11,8 @@ from contextlib import suppress
 
 from lxml import etree
 
-from oned.console import messages
+from oned.console import backup_facts, messages
+from oned.console.backup_obstacles import Obstacles
 from oned.console.names import Names
 from oned.console.selection import sort_key
 from oned.console.viewer import Viewer
@@ -239,6 +240,7 @@ class BackupsView(View):
             "job": config.job,
             "job_name": Names(self.viewer).of("backupjob", config.job),
             "visible_job": visible_job(call, config.job),
+            **Obstacles(call).plan(backup_facts.of_vm(vm.body())),
             "saved": [disk["TARGET"] for disk in saved],
             "left_out": [disk["TARGET"] for disk in settings.eligible(vm) if disk not in saved],
         }

@@ -11,6 +11,7 @@ from typing import TypeVar
 from oned.model.access.permissions import KEEP, LOCK_LEVELS, Lock, Right
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
+from oned.model.calls import wording
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import UNLOCKED, Draft, Reactions, save
@@ -118,6 +119,8 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
             raise internal_error(
                 f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {target.name}",
                 attribute="USER_ID",
+                reason=f"The new owner has another {wording.noun(kind.word)} of this name."
+                " Rename one of them first",
             )
         if uid != target.uid:
             resource.handed_over(target)

@@ -30,7 +30,7 @@ def take(call: Call, host: Host, report: Report) -> list[Sample]:
     """Return samples for a host and its active VMs; none if the report has no usage data.
 
     VMs that are only migrating to the host, or that a real host does not report, are left out. The
-    usage of a dummy host and its VMs is simulated. No VM's body is read.
+    usage of a dummy host and its VMs is simulated. No body of a real host's VM is read.
     """
     if (usage := report.get("usage")) is None:
         return []
@@ -39,6 +39,7 @@ def take(call: Call, host: Host, report: Report) -> list[Sample]:
     wanted = Role.HOME.value, str(sorted(host.vms)), ACTIVE, host_id
     guests = [[int(value or 0) for value in row] for row in call.reader.rows(_GUESTS, wanted)]
     if host.vm_mad == DUMMY:
+        guests = [[oid, simulation.usable_cpu(call, oid, cpu), kb] for oid, cpu, kb in guests]
         return simulation.samples(host_sample, guests, call.reader.observed.samples)
     clock_ms = usage["clock_ms"]
     samples: list[Sample] = [host_sample]

@@ -13,21 +13,33 @@ from msgspec.structs import replace
 from oned.agent.protocol import Space
 from oned.model import simulated_space
 from oned.model.calls.call import Call
+from oned.model.pools import objects
 from oned.model.pools.paths import BodyPath
 from oned.model.samples import HostSample, Sample, Samples, VmSample
 from oned.resources.datastores.model import LIMIT, Datastore
 from oned.resources.images.model import Image
 from oned.resources.vms.history.ledger import LEDGER, OPEN_SCALE
 from oned.resources.vms.lifecycle.placements import Role
+from oned.resources.vms.model import Vm
+from oned.template import types
 
 _MEAN_LOADS = (0.7, 0.08, 0.35, 0.18, 0.55, 0.05, 0.12)
 """The part of its CPU that a VM uses on average. Consecutive IDs take consecutive values."""
 
+_CORE = 100
+_VCPU = BodyPath(Vm.KIND, "TEMPLATE/VCPU")
 _IMAGE_SIZE = BodyPath(Image.KIND, "SIZE")
 _IMAGES = "SELECT body FROM image_pool WHERE oid IN (SELECT value FROM json_each(?))"
 _SHARED_DISKS = """SELECT sum(max(account.disk_mb - home.disk_mb, 0))
 FROM vm_accounting AS account CROSS JOIN placements AS home USING (vm)
 WHERE scale = ? AND role = ? AND ds_id = ?"""
+
+
+def usable_cpu(call: Call, oid: int, reserved: int) -> int:
+    """Return how much of its ``reserved`` CPU (100 is a core) a VM's vCPUs can keep busy."""
+    stored = objects.read_body(call.reader, Vm.KIND, oid) if reserved > _CORE else None
+    vcpus = types.Integer(1).read(_VCPU.text(stored[1]), 1) if stored else 1
+    return min(reserved, _CORE * vcpus)
 
 
 def samples(idle: HostSample, guests: Iterable[list[int]], previous: Samples) -> list[Sample]:

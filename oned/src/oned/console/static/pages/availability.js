@@ -8,17 +8,17 @@ import { badge, callout, card, empty, facts, heading, link, list, listQuery, mut
 import { buttonFor, offersForm } from "./common.js";
 
 /**
- * @typedef {"protected" | "blocked" | "unprotected"} Group
+ * @typedef {"protected" | "recreated" | "blocked" | "unprotected"} Group
  * @typedef {{counts: Record<Group, number>}} Totals
  * @typedef {{id: number, name: string, host: string, host_id: number, state?: string}} Vm
  * @typedef {{id: number, name: string, policy: string}} Cluster
- * @typedef {{group?: Group, policy: string, is_inherited?: boolean, is_recreated?: boolean, reasons: {cause: string, text: string}[]}} Outlook
+ * @typedef {{group?: Group, policy: string, is_inherited?: boolean, is_recreated?: boolean, is_local?: boolean, reasons: {cause: string, text: string}[]}} Outlook
  * @typedef {{id: number, params: Record<string, string>, live: {level: number}, account?: {is_admin: boolean}}} Page
  */
 
 /** Below this zone level, a server may lack these views, and would close the connection. */
 const VIEWS_LEVEL = 7;
-const TONES = { protected: "good", blocked: "bad", unprotected: "plain" };
+const TONES = { protected: "good", recreated: "warn", blocked: "bad", unprotected: "plain" };
 
 /** The query for the totals of the zone or of one host, if the user may see them. @param {Page} page */
 export const totalsQuery = (page, host = -1) =>
@@ -29,16 +29,21 @@ export const outlookQuery = (page) => page.live.level >= VIEWS_LEVEL && { availa
 
 /** @param {Outlook} outlook */
 function verdict({ group, is_recreated }) {
-  if (group !== "protected") return group && badge(TONES[group], "Stays down");
-  return is_recreated ? badge("warn", "Recreated without its data") : badge("good", "Restarts");
+  if (group === "blocked" || group === "unprotected") return badge(TONES[group], "Stays down");
+  return is_recreated ? badge("warn", "Recreated without its data") : group && badge("good", "Restarts");
 }
 
 /** Lists what is in the way of a restart. The host's page is where fencing is repaired. @param {Outlook} outlook @param {Vm} vm */
 const obstacles = ({ reasons }, vm) =>
   reasons.map(({ cause, text }) => h("div.obstacle", cause === "fencing" ? link(`hosts/${vm.host_id}`, text) : text));
 
+/** What can be done about a VM whose files are local to its host. */
+const localAdvice = () =>
+  h("p.muted", "A VM cannot move from local to shared storage. To keep its data, ", link("backups/vms", "back it up"),
+    ", or create it again on a shared system datastore. If it needs no data, its restart policy can recreate it.");
+
 /** @param {Totals} totals */
-const share = ({ counts }) => `${count(counts.protected)} of ${count(counts.protected + counts.blocked + counts.unprotected)}`;
+const share = ({ counts }) => `${count(counts.protected)} of ${count(counts.protected + counts.recreated + counts.blocked + counts.unprotected)}`;
 
 /** @param {unknown} buttons @param {unknown[]} content */
 const availabilityCard = (buttons, ...content) =>
@@ -60,6 +65,7 @@ export const vmAvailability = (vm, outlook) =>
       "If its host fails": verdict(outlook),
     }),
     outlook.reasons.length > 0 && h("div", obstacles(outlook, vm)),
+    outlook.is_local && localAdvice(),
     !outlook.group && h("p.muted", "Only a running VM is restarted, and only if its host can be fenced and another one has room."));
 
 /**
@@ -104,9 +110,9 @@ export const availability = {
   /** @param {Page} page */
   views: (page) => (page.live.level >= VIEWS_LEVEL ? { main: { ...listQuery("availability", page), host: chosenHost(page) } } : {}),
 
-  /** @param {Page} page @param {{main?: {rows: Vm[], clusters: Cluster[], is_outdated: boolean}}} data */
+  /** @param {Page} page @param {{main?: {rows: (Vm & Outlook)[], clusters: Cluster[], is_outdated: boolean}}} data */
   render: (page, { main }) => [
-    heading("High availability", { detail: "Protected VMs restart if their host fails. Blocked ones should, but cannot. Unprotected ones wait for it, by their policy." },
+    heading("High availability", { detail: "Protected VMs restart if their host fails, and recreated ones lose their data. Blocked ones should restart, but cannot. Unprotected ones wait for it, by their policy." },
       chosenHost(page) >= 0 && h("a.button", { href: "#/availability" }, "Show all hosts")),
     page.live.level < VIEWS_LEVEL ? callout("info", "This page is available once the zone's upgrade is complete") : list(page, main, {
       search: "Search name, ID or host",
@@ -114,6 +120,7 @@ export const availability = {
       selection: main && selectionOf(page, main.rows),
       nothing: empty("vms", "No VM is running", h("p", "To prepare, set the fencing of each of the ", link("hosts", "hosts"), ".")),
     }),
+    main?.rows.some(({ reasons }) => reasons.some(({ cause }) => cause === "storage")) && localAdvice(),
     main?.is_outdated && h("p.muted", "The latest changes are not included for all hosts yet."),
     main && main.clusters.length > 0 && card("Default restart policy", table(CLUSTER_COLUMNS, main.clusters)),
   ],

@@ -4,7 +4,7 @@ import { timeZone } from "../daytime.js";
 import { h } from "../dom.js";
 import { count, duration, moment, words } from "../format.js";
 import { formButton } from "../forms.js";
-import { atNight, hasJobs, nextBackup, openJob } from "../nightly.js";
+import { atNight, blocked, hasJobs, nextBackup, openJob } from "../nightly.js";
 import { selectionOf } from "../selected.js";
 import { badge, callout, card, choices, empty, facts, heading, link, list, listCard, listQuery, muted, named, reference, table } from "../widgets.js";
 import { buttonFor, changeOwnerButton, deleteButton, factsCard, trouble } from "./common.js";
@@ -15,10 +15,10 @@ import { repeats } from "./vm_history.js";
  * @typedef {{id: number, path: string, offset: number, params: Record<string, string>, has: {section?: string},
  *   live: {level: number, now: () => number}, set: (params: object) => void}} Page
  * @typedef {{id: number, name: string, owner: string, datastore: number, datastore_name?: string, keep_last: number, is_incremental: boolean,
- *   vms: number, done: number, failed: number, is_running: boolean, last_run: number, seconds: number, next_run: number | null}} Job
+ *   vms: number, done: number, failed: number, is_running: boolean, last_run: number, seconds: number, next_run: number | null, obstacle: string}} Job
  * @typedef {{id: number, time: number, message: string}} Schedule
  * @typedef {Job & {members: object, schedules: Schedule[], error: string, may_manage: boolean}} JobDetails
- * @typedef {{id: number, name: string | null, status: string | null, cause: string}} Member
+ * @typedef {{id: number, name: string | null, status: string | null, cause: string, obstacle: string}} Member
  * @typedef {{id: number, name: string, owner: string, group: string, last: number, cause: string, job: number}} Vm
  */
 
@@ -74,7 +74,10 @@ const JOB_COLUMNS = {
   VMs: (job) => count(job.vms),
   Datastore: (job) => (job.datastore < 0 ? "None" : reference("datastores", job.datastore, job.datastore_name, "A datastore")),
   "Last run": (job) => job.last_run > 0 && named(moment(job.last_run), !job.is_running && job.done + job.failed > 0 && `Took ${duration(job.seconds)}`),
-  "Next run": (job) => (job.next_run ? moment(job.next_run) : badge("warn", "Not scheduled")),
+  "Next run": (job) => {
+    if (job.obstacle) return blocked(job.obstacle);
+    return job.next_run ? moment(job.next_run) : badge("warn", "Not scheduled");
+  },
 };
 
 export const backupJobs = {
@@ -94,7 +97,7 @@ export const backupJobs = {
 
 /** @type {Record<string, (vm: Member) => unknown>} */
 const MEMBER_COLUMNS = {
-  Name: (vm) => named(vm.name ? link(`vms/${vm.id}/backups`, vm.name) : "Deleted, or not shared with you", `#${vm.id}`),
+  Name: (vm) => [named(vm.name ? link(`vms/${vm.id}/backups`, vm.name) : "Deleted, or not shared with you", `#${vm.id}`), causeNote(vm.obstacle)],
   "Last run": (vm) => (vm.status ? [badge(TONES[vm.status], words(vm.status)), causeNote(vm.cause)] : muted("Not backed up")),
 };
 
@@ -137,6 +140,7 @@ export const backupJob = {
     if (!hasJobs(page)) return [header(page), upgradeNotice()];
     return job && [
       heading(job.name, { parent: ["backupjobs", "Backup jobs"], beside: result(job) }, job.may_manage && jobButtons(job)),
+      trouble("bad", "This job cannot back up any VM", job.obstacle),
       trouble("bad", "The latest failure", job.error),
       factsCard(facts({
         ID: job.id,

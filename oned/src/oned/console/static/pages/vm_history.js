@@ -59,7 +59,7 @@ export const vmBackups = {
     const scheduled = main.schedule.filter((it) => it.action === "backup");
     const times = scheduled.filter((action) => action.is_pending).map((action) => action.time);
     const settings = backups.visible_job ?? backups; // Each run of a job applies its own.
-    const nightly = backups.job < 0 && offersForm(main, "backup") && nightlyButton(page, [main.id], { subject: main.name });
+    const nightly = (backups.job < 0 || backups.may_join) && offersForm(main, "backup") && nightlyButton(page, [main.id], { subject: main.name });
     const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
     const refused = scheduled.findLast((it) => it.message && (it.is_pending || it.done > Math.max(0, ...backups.rows.map((row) => row.time ?? 0))));
     return [
@@ -75,7 +75,7 @@ export const vmBackups = {
         Disks: backups.saved.join(", ") || "None",
         "Left out": backups.left_out.length > 0 && badge("warn", backups.left_out.join(", ")),
         "Backup job": backups.job >= 0 && (backups.job_name ? link(`backupjobs/${backups.job}`, backups.job_name) : "One that is not shared with you"),
-        Next: nextBackup({ ...backups, id: main.id, next_own: times.length ? Math.min(...times) : 0 }),
+        Next: nextBackup({ next_own: times.length ? Math.min(...times) : 0, ...backups, id: main.id }),
       })),
     ];
   },

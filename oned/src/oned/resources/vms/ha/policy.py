@@ -70,7 +70,8 @@ def obstacle(run: Run) -> str:
     if run.vm.read_only:
         return "It was imported read-only"
     if not volumes.is_on_shared_storage(run.call, run.vm):
-        return f"Its disks are on host {home.hostname}"
+        files = "disks" if run.vm.spec.vectors("DISK") else "files"
+        return f"Its {files} are on host {home.hostname}"
     if not run.call.view(Datastore, home.ds_id).backend.shares_directories:
         if (run.state if run.open is None else run.began_in) is State.SUSPENDED:
             return f"Its saved memory is on host {home.hostname}"

@@ -149,8 +149,12 @@ class Rebuild(Operation):
         """End the VM's reservations on its hosts, clear its DEPLOY_ID, and return PENDING.
 
         Any interrupted operation is abandoned, the snapshots of the lost disks are forgotten, and
-        the next backup will be a full one.
+        the next backup will be a full one. The VM's ERROR tells its owner of the lost data.
         """
+        run.error(
+            f"RECREATE: Host {run.vm.current_history.hostname} failed, so the VM was reset to its"
+            " images, without the data that it had written. Its old disks stay on that host"
+        )
         teardown.leave_hosts(run)
         run.vm.deploy_id = ""
         return State.PENDING
