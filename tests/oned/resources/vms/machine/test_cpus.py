@@ -9,6 +9,7 @@ from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
 from oned.resources.vms.machine.booted import _store
 from oned.resources.vms.model import Vm
+from oned.template import cpu_models
 from tests.oned.resources.support.decisions import Known
 from tests.oned.resources.support.scheduling_zone import Zone, parse
 
@@ -197,6 +198,17 @@ def test_a_model_that_boots_although_unlisted_restarts_on_a_like_host(known):
     act(zone, "poweroff", "resume")
     zone.declare(NEW)
     assert zone.next_host(0) == OTHER
+
+
+def test_a_model_that_no_host_lists_needs_only_its_instruction_sets(zone):
+    """A nested host may lack `vme`. It then lists few models, but boots the default one."""
+    features = ",".join(cpu_models.instruction_sets("Nehalem"))
+    for host in (OLD, NEW, OTHER):
+        zone.set("host", host, f'KVM_CPU_MODELS=qemu64 GUEST_CPU_FEATURES="{features}"')
+    assert zone.why(zone.create("")) == [None] * 3
+    assert zone.why(zone.create(WESTMERE)) == [LACK] * 3
+    zone.set("host", NEW, "KVM_CPU_MODELS=Nehalem")
+    assert zone.why(zone.create(""))[:OTHER] == ["No CPU model Nehalem", None]
 
 
 def test_a_plan_skips_older_hosts(zone):

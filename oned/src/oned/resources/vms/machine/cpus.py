@@ -158,8 +158,9 @@ def at_home(call: Call, vm: Vm, wanted: Cpu | None = None) -> Cpu:
 def _lack_at_boot(call: Call, vm: Vm, host: Host, *, is_home: bool) -> str:
     """Return a message about the CPU model or features that a host lacks for a boot, or "".
 
-    ``is_home`` says that the VM is on that host. An emulator boots any model, and drops the missing
-    features. So it is refused only if another emulating host of its cluster lacks nothing.
+    ``is_home`` says that the VM is on that host. Two kinds of host may boot a model that they do
+    not list: an emulator, and a host with all the model's instruction sets. These are refused only
+    if another host of their cluster, with the same hypervisor, lacks nothing.
     """
     offered = offer(host)
     cpu = _wanted(call, vm, host)
@@ -167,9 +168,8 @@ def _lack_at_boot(call: Call, vm: Vm, host: Host, *, is_home: bool) -> str:
         return ""
     if _boots_although_unlisted(call, vm, cpu.model):
         cpu = Cpu() if is_home else cpu.as_features()
-    if host.vm_mad == _EMULATOR and all(
-        other.lack(cpu) for other in _emulated_offers(call, host.cluster_id)
-    ):
+    may_boot = host.vm_mad == _EMULATOR or _has_instructions(offered, cpu)
+    if may_boot and all(other.lack(cpu) for other in _neighbours_offers(call, host)):
         return ""
     return offered.lack(cpu)
 
@@ -204,10 +204,16 @@ def _boots_although_unlisted(call: Call, vm: Vm, model: str) -> bool:
     return not of_last_boot(call, vm).model
 
 
-def _emulated_offers(call: Call, cluster_id: int) -> set[Offer]:
-    """Return the distinct offers of a cluster's emulating hosts that report their models."""
-    hosts = (call.peek(Host, oid) for oid in sorted(call.view(Cluster, cluster_id).hosts))
-    offers = (offer(host) for host in hosts if host and host.vm_mad == _EMULATOR)
+def _has_instructions(offered: Offer, cpu: Cpu) -> bool:
+    """Return True if the model is a known one, and the offer has its instructions and features."""
+    is_known = bool(cpu_models.instruction_sets(cpu.model))
+    return is_known and cpu.as_features().features <= offered.accepted_features
+
+
+def _neighbours_offers(call: Call, host: Host) -> set[Offer]:
+    """Return the distinct offers with models of the hosts with this cluster and hypervisor."""
+    hosts = (call.peek(Host, oid) for oid in sorted(call.view(Cluster, host.cluster_id).hosts))
+    offers = (offer(other) for other in hosts if other and other.vm_mad == host.vm_mad)
     return {offered for offered in offers if offered.models}
 
 
