@@ -8,6 +8,7 @@ import io
 import os
 import signal
 import sqlite3
+import ssl
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -91,6 +92,10 @@ class Zone:
             name: server.endpoint.replace(self._host, ADDRESS)
             for name, server in self.local.servers.items()
         }
+
+    def trust(self) -> ssl.SSLContext | None:
+        """Return the TLS context that clients need now, or None if the API is plain HTTP."""
+        return None
 
     def processes(self) -> dict[str, int]:
         return {name: entry.pid for name, entry in self.local.entries.items()}

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import ssl
 import time
 import xml.etree.ElementTree as ET
 import xmlrpc.client
@@ -73,11 +74,20 @@ class Calls(Protocol):
 
 
 class Caller:
-    """One connection pool, and the calls made over it."""
+    """One connection pool, and the calls made over it.
+
+    For HTTPS, ``trust`` returns the TLS context of each call, so that the CA can change.
+    """
 
     def __init__(
-        self, endpoints: Mapping[str, str], session: str, seconds: float = DEADLINE_SECONDS
+        self,
+        endpoints: Mapping[str, str],
+        session: str,
+        seconds: float = DEADLINE_SECONDS,
+        *,
+        trust: Callable[[], ssl.SSLContext | None] = lambda: None,
     ) -> None:
+        self._trust = trust
         self.endpoints = list(endpoints.values())
         self._credentials = session
         self._http = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=seconds))
@@ -87,9 +97,14 @@ class Caller:
 
     async def call(self, endpoint: str, method: str, *arguments: Any) -> Answer:
         """One call, tried once."""
-        body = xmlrpc.client.dumps((self._credentials, *arguments), method).encode()
+        return await self.call_as(self._credentials, endpoint, method, *arguments)
+
+    async def call_as(self, session: str, endpoint: str, method: str, *arguments: Any) -> Answer:
+        """Make one call with the credentials in ``session``, without retrying it."""
+        body = xmlrpc.client.dumps((session, *arguments), method).encode()
+        tls = self._trust() or True
         try:
-            async with self._http.post(endpoint, data=body, headers=HEADERS) as response:
+            async with self._http.post(endpoint, data=body, headers=HEADERS, ssl=tls) as response:
                 if response.status != _OK:
                     outcome = Outcome.FAILED if response.status in _NOT_RUN else Outcome.UNKNOWN
                     return Answer(outcome, None, f"HTTP {response.status}")

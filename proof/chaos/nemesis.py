@@ -144,7 +144,7 @@ class Transfer(Fault):
     is_scoped = False
 
     async def start(self) -> str:
-        caller = Caller(self.zone.endpoints(), self.zone.session)
+        caller = Caller(self.zone.endpoints(), self.zone.session, trust=self.zone.trust)
         statuses = await self.zone.statuses()
         ids = [-1, *(status["server_id"] for status in statuses.values() if status)]
         told = Counter[str]()
@@ -366,10 +366,8 @@ class Nemesis:
             for kind, scope in self._round():
                 if time.monotonic() >= end:
                     return
-                # Seeded for each fault: its draws depend on the zone, and must not shift the next.
-                fault = kind(self._zone, random.Random(self._plan.random()), scope)
                 heading = f"{time.monotonic() - started:7.1f} s  term {await self._zone.term()}"
-                self._say(f"{heading}  {await self._inject(fault)}")
+                self._say(f"{heading}  {await self.inject(kind, scope)}")
                 if time.monotonic() >= end:
                     return
                 await self._zone.heal()
@@ -378,9 +376,11 @@ class Nemesis:
     def _round(self) -> list[tuple[type[Fault], Scope | None]]:
         return plan_round(self._faults, self._scopes, len(self._zone.names), self._plan)
 
-    async def _inject(self, fault: Fault) -> str:
-        """Start a fault, hold it until the zone has coped or failed, and describe that."""
-        name = label(type(fault), fault.scope)
+    async def inject(self, kind: type[Fault], scope: Scope | None) -> str:
+        """Start a fault, and describe how the zone has coped or failed. The caller heals it."""
+        # Seeded for each fault: its draws depend on the zone, and must not shift the next.
+        fault = kind(self._zone, random.Random(self._plan.random()), scope)
+        name = label(kind, scope)
         self.counts[name] += 1
         seconds = self._plan.uniform(*HOLD_SECONDS)
         began = time.monotonic()

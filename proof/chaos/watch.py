@@ -32,7 +32,7 @@ async def hold(fault: Fault, seconds: float) -> str:
     running = [name for name in zone.names if not (fault.stops_process and name in fault.victims)]
     syncing = [name for name in running if not (fault.stops_disk and name in fault.victims)]
     starting = set(running)
-    caller = Caller(zone.endpoints(), zone.session, PATIENCE_SECONDS)
+    caller = Caller(zone.endpoints(), zone.session, PATIENCE_SECONDS, trust=zone.trust)
     writer = asyncio.create_task(availability.keep_writing(caller))
     try:
         while availability.written_at < end or starting.intersection(syncing):

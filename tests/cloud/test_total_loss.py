@@ -13,11 +13,11 @@ from lab.cloudlab import servers
 from lab.cloudlab.cloud import DATASTORES, IMAGE_READY, MIGRATABLE, Cloud, settle, vm_template
 from lab.cloudlab.guest import Guest
 from lab.hostlab import guests
+from lab.zonelab.installation import Machine
 from oned.cli.client import Client
 from oned.model.vm_states import State
 from tests.cloud.backup_cloud import Vault, qemu
 from tests.cloud.restored_zones import onedb
-from tests.oned.server.enrolment.conftest import Machine
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(900)]
 

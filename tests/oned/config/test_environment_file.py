@@ -2,9 +2,9 @@
 
 import pytest
 
+from lab.zonelab.installation import Machine
 from oned.config.environment_file import merged, parse
 from oned.server import identity
-from tests.oned.server.enrolment.conftest import Machine
 
 
 @pytest.mark.parametrize(

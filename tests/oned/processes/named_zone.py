@@ -7,12 +7,12 @@ import signal
 from pathlib import Path
 
 from lab.processes import free_ports, wait_until
+from lab.zonelab.installation import Machine
 from oned.agent.trust import client_context
 from oned.cli.client import Client
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import load_config
 from oned.net import pki
-from tests.oned.server.enrolment.conftest import Machine
 
 SECONDS = 180
 

@@ -5,10 +5,10 @@ import shutil
 
 import pytest
 
+from lab.zonelab.installation import Machine
 from oned.model.tables import zone_history
 from oned.storage.inspection import frozen
 from tests.oned.processes.named_zone import RESOLVER, NamedZone
-from tests.oned.server.enrolment.conftest import Machine
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 

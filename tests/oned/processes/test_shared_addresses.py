@@ -4,12 +4,12 @@ import shutil
 
 import pytest
 
+from lab.zonelab.installation import Machine
 from oned.model.tables import zone_history
 from oned.net import pki
 from oned.net.pki.issuing import hosts_in
 from oned.storage.inspection import frozen
 from tests.oned.processes.named_zone import NamedZone
-from tests.oned.server.enrolment.conftest import Machine
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 

@@ -1,11 +1,7 @@
-"""Machines on this one: each has its own files below ``ONE_LOCATION``."""
+"""A zone whose first server runs, and machines that can join it."""
 
 from __future__ import annotations
 
-import os
-import signal
-import subprocess
-import sys
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,49 +9,7 @@ from pathlib import Path
 import pytest
 
 from lab.processes import free_ports, wait_until
-
-SECONDS = 300
-
-
-class Machine:
-    """Runs the programs with the files of one machine."""
-
-    def __init__(self, home: Path) -> None:
-        self.home = home
-        self.etc, self.var = home / "etc", home / "var"
-        for folder in (self.etc, self.var):
-            folder.mkdir(parents=True)
-        self.running: list[subprocess.Popen[str]] = []
-        self.environment = {"ONE_LOCATION": str(home), "ONED_SERVER_NAME": home.name}
-
-    def _start(self, program: str, *words: object, **options: object) -> subprocess.Popen[str]:
-        inherited = {k: v for k, v in os.environ.items() if not k.startswith("ONE")}
-        return subprocess.Popen(
-            [Path(sys.executable).with_name(program), *map(str, words)],
-            env={**inherited, **self.environment, "ONE_AUTH": str(self.var / ".one/one_auth")},
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-            **options,
-        )
-
-    def run(self, program: str, *words: object, given: str = "") -> tuple[int, str]:
-        """Exit code and output."""
-        process = self._start(program, *words, stderr=subprocess.STDOUT)
-        output, _ = process.communicate(given, timeout=SECONDS)
-        return process.returncode, output
-
-    def serve(self, *words: object) -> None:
-        """Run something until the test is over."""
-        with (self.home / "log").open("a") as log:
-            self.running.append(self._start("oned", *words, stderr=log))
-
-    def stop(self) -> None:
-        for process in self.running:
-            process.send_signal(signal.SIGTERM)
-        for process in self.running:
-            process.communicate(timeout=SECONDS)
-        self.running.clear()
+from lab.zonelab.installation import SECONDS, Machine
 
 
 def wait_until_ready(port: int) -> None:

@@ -17,9 +17,10 @@ from cryptography import x509
 
 from lab import history
 from lab.processes import free_ports, wait_until
+from lab.zonelab.installation import Machine
 from oned.net import pki, tls
 from oned.server.enrolment import hook_scripts
-from tests.oned.server.enrolment.conftest import Machine, wait_until_ready  # type: ignore[import-not-found]
+from tests.oned.server.enrolment.conftest import wait_until_ready  # type: ignore[import-not-found]
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

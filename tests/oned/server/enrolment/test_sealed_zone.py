@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-import re
 import shutil
 import urllib.request
 
 import pytest
 
 from lab.processes import free_ports, wait_until
-from tests.oned.server.enrolment.conftest import Machine  # type: ignore[import-not-found]
+from lab.zonelab.installation import Machine
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
@@ -44,11 +43,6 @@ class Server(Machine):
             "ONE_CERT_DIR": str(home.parent / "trusted"),
         }
 
-    def succeeds(self, *words, given=""):
-        code, output = self.run(*words, given=given)
-        assert code == 0, output
-        return output
-
     def refuses(self, cause, *words):
         before = None if self.running else self.files()
         code, output = self.run(*words)
@@ -62,10 +56,6 @@ class Server(Machine):
             if not path.name.startswith(("one.db-", "one.db.lock"))
         )
         return {path: path.is_file() and path.read_bytes() for path in paths}
-
-    def edit(self, pattern, replacement):
-        path = self.etc / "oned.conf"
-        path.write_text(re.sub(pattern, replacement, path.read_text()))
 
     def status(self):
         try:
@@ -95,11 +85,7 @@ class Server(Machine):
     def join(self, first):
         add = ("onezone", "server-add", 0, "--name", self.home.name, "--rpc", self.url)
         peer = f"{self.address}:{self.ports[1]}"
-        token = re.search(r"echo (\S+) \|", first.succeeds(*add, "--peer", peer))[1]
-        # On real machines, both have the same paths.
-        first.edit(str(first.etc), str(self.etc))
-        self.succeeds("oned", "join", "--no-start", first.ca_port, given=f"{token}\n")
-        first.edit(str(self.etc), str(first.etc))
+        self.accept(first.succeeds(*add, "--peer", peer), first, first.ca_port)
         self.start()
 
 

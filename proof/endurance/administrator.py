@@ -1,0 +1,154 @@
+"""The procedures of the manual's pages for bare metal. Each raises BenchmarkError if it fails."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import time
+from pathlib import Path
+
+from lab.processes import BenchmarkError
+from oned.model.tables.levels import LATEST
+from proof.endurance.ledger import Restore
+from proof.endurance.zone import FIRST, NAMES, SECOND, THIRD, InstalledZone, wait_until
+
+_ROTATION_STAGES = 3
+_RELOAD_SECONDS = 3.0
+"""The manual promises that servers load new certificates within two seconds."""
+
+_UNDONE_SECONDS = 10.0
+"""How long tenants work between a backup and its restore."""
+
+
+class Administrator:
+    """Maintains a zone, and keeps its recovery key and latest backup in ``directory``.
+
+    Attributes:
+        restored: the times of the restore, once there was one.
+        backups: how many were taken.
+    """
+
+    def __init__(self, zone: InstalledZone, directory: Path) -> None:
+        self._zone = zone
+        self._key = directory / "recovery.key"
+        self._backup = directory / "zone.bck"
+        self.restored: Restore | None = None
+        self.backups = 0
+
+    async def upgrade(self, source: Path) -> None:
+        """Restart one server after another from ``source``, and wait for the data migrations."""
+        zone = self._zone
+        for name in NAMES:
+            zone.install(name, source)
+            await zone.command(name, "oned", "drain")
+            await zone.stop(name)
+            await zone.start_service(name)
+            await zone.wait_until_voter(name)
+
+        async def is_migrated() -> bool:
+            status = await zone.status(FIRST)
+            if status is None or status["level"]["zone"] != LATEST:
+                return False
+            return "No data migration" in await zone.command(FIRST, "onezone", "migrations", 0)
+
+        await wait_until(is_migrated, "the level has risen and the data is migrated")
+        await zone.wait_until_healthy("unsealed", "plain_credentials")
+
+    async def seal(self) -> None:
+        """Create the recovery key, give all servers the sealing key, and take a backup."""
+        await self._zone.command(FIRST, "onedb", "seal", "--new-key", self._key)
+        for name in (SECOND, THIRD):
+            await self._zone.command(name, "oned", "pki", "renew")
+        await self._zone.wait_until_healthy("plain_credentials")
+        await self.back_up()
+
+    async def back_up(self) -> None:
+        """Take a backup from the server whose turn it is, and verify it with the recovery key."""
+        await self._take_backup()
+        verify = ("verify", self._backup, "--recovery-key", self._key)
+        await self._zone.command(FIRST, "onedb", *verify)
+
+    async def _take_backup(self) -> None:
+        endpoint = self._zone.endpoints()[NAMES[self.backups % len(NAMES)]]
+        self._backup.unlink(missing_ok=True)
+        options = ("--server", endpoint, "--to", self._backup.as_uri(), "--require-current")
+        await self._zone.command(FIRST, "onedb", "backup", *options)
+        self.backups += 1
+
+    async def protect_credentials(self) -> None:
+        await self._zone.command(FIRST, "onezone", "protect-credentials")
+        await self._zone.wait_until_healthy()
+
+    async def replace_authority(self) -> None:
+        """Rotate the CA, and check that no server trusts the former one afterwards."""
+        former = await self._trusted_authorities()
+        for _ in range(_ROTATION_STAGES):
+            await self._zone.command(FIRST, "oned", "pki", "rotate")
+            for name in NAMES:
+                await self._zone.command(name, "oned", "pki", "renew")
+            self._zone.distribute_authority()
+            await asyncio.sleep(_RELOAD_SECONDS)
+        await self._zone.wait_until_healthy()
+        if former & await self._trusted_authorities():
+            raise BenchmarkError("a server still trusts the former CA")
+
+    async def _trusted_authorities(self) -> set[str]:
+        return {
+            str(authority)
+            for status in filter(None, (await self._zone.statuses()).values())
+            for port in ("peer", "api")
+            for authority in status["certificates"][port]["authorities"]
+        }
+
+    async def replace_servers(self) -> None:
+        """Replace two lost leaders with empty machines: one keeps its ID, one gets a new ID."""
+        zone = self._zone
+        await self._lose_as_leader(SECOND)
+        await zone.join(SECOND, await zone.command(FIRST, "onezone", "server-invite", 0, SECOND))
+        await zone.wait_until_healthy()
+        await self._lose_as_leader(THIRD)
+        await zone.command(FIRST, "onezone", "server-del", 0, THIRD)
+        await zone.join(THIRD, await zone.add(THIRD))
+        await zone.wait_until_healthy()
+
+    async def _lose_as_leader(self, name: str) -> None:
+        """Promote a server, kill it, erase all its files but the log, and wait for a successor."""
+        await self.promote(name)
+        await self._zone.kill(name)
+        machine = self._zone.installations[name]
+        for folder in (machine.etc, machine.var):
+            shutil.rmtree(folder)
+            folder.mkdir()
+
+        async def has_leader() -> bool:
+            return await self._zone.leader() is not None
+
+        await wait_until(has_leader, f"a server has taken over from {name}")
+
+    async def promote(self, name: str) -> None:
+        """Make a server the leader, unless it is."""
+        if await self._zone.leader() != name:
+            await self._zone.command(name, "onezone", "server-promote", 0, name)
+
+    async def restore(self) -> None:
+        """Take a backup, let the tenants work on, and then take the whole zone back to it."""
+        zone = self._zone
+        began = time.monotonic()
+        await self._take_backup()
+        ended = time.monotonic()
+        await asyncio.sleep(_UNDONE_SECONDS)
+        await asyncio.gather(*map(zone.stop, NAMES))
+        self.restored = Restore(began, ended, time.monotonic())
+        options = ("--force", "--first-server", "--recovery-key", self._key)
+        await zone.command(FIRST, "onedb", "restore", self._backup, *options)
+        await zone.start_service(FIRST)
+        for name in (SECOND, THIRD):
+            for path in zone.installations[name].var.glob("one.db*"):
+                path.unlink()
+            await zone.start_service(name)
+        await zone.wait_until_voter(FIRST)
+        for name in (SECOND, THIRD):
+            await zone.add(name)
+            await zone.wait_until_voter(name)
+        await zone.command(FIRST, "onezone", "reclaim", "--confirm")
+        await zone.wait_until_healthy()
