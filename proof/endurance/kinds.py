@@ -15,13 +15,17 @@ from lxml.etree import _Element as Element
 from oned.cli.server.local_cloud import id_of, state_of
 from oned.model.vm_states import State
 from oned.resources.images.model import State as ImageState
+from proof.endurance.ledger import VM
 
 Call = tuple[Any, ...]
 """A method's name without ``one.``, and its arguments."""
 
 DEMO_ID = 0
 """The ID of the demo's template, image and network."""
-OWN = (-3, -1, -1)
+RESERVABLE_ID = 1
+"""A network without VMs, so that no restored reservation has the address of a later VM."""
+
+_OWN = (-3, -1, -1)
 """The filter of a list for all objects of the caller."""
 
 _DEMO_DATASTORE = 100
@@ -61,7 +65,7 @@ class Kind:
         self.user = user
 
     def listing(self) -> Call:
-        return (f"{self.noun}pool.info", *OWN)
+        return (f"{self.noun}pool.info", *_OWN)
 
     def creation(self, name: str) -> Call:
         raise NotImplementedError
@@ -87,12 +91,12 @@ class Kind:
 
 
 class Vms(Kind):
-    noun = "vm"
+    noun = VM
     population = 6
     marks = ("FIRST", _POWERED_OFF)
 
     def listing(self) -> Call:
-        return ("vmpool.infoextended", *OWN, -1)
+        return ("vmpool.infoextended", *_OWN, -1)
 
     def creation(self, name: str) -> Call:
         return ("template.instantiate", DEMO_ID, name)
@@ -130,7 +134,7 @@ class Networks(Kind):
     noun = "vn"
 
     def creation(self, name: str) -> Call:
-        return ("vn.reserve", DEMO_ID, f"NAME = {name}\nSIZE = 2")
+        return ("vn.reserve", RESERVABLE_ID, f"NAME = {name}\nSIZE = 2")
 
 
 class Templates(Kind):

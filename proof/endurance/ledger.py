@@ -1,11 +1,11 @@
 """Finds lost and doubled writes in the tenants' history. Pure: no I/O, clock or randomness.
 
 A *fact* is the name of an object that exists, or ``name/mark`` for a change to it. Names are never
-reused. The calls with one key are those of one tenant on one kind of object, and do not overlap:
+reused. A call's key is a kind of object. Its client is a tenant, whose calls do not overlap:
 
 add     makes the fact in its argument true
 delete  ends all facts of the object in its argument
-list    has all true facts as its result
+list    has the tenant's true facts of that kind as its result
 
 A write with an unknown outcome may take effect at any later time, or never.
 """
@@ -19,6 +19,8 @@ from dataclasses import dataclass, field, replace
 from proof.linearizability import Operation, Outcome
 
 ADD, DELETE, LIST = "add", "delete", "list"
+VM = "vm"
+"""The key of calls on VMs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +28,8 @@ class Restore:
     """When a backup was taken, and when all servers had stopped for its restore.
 
     Writes from before the backup must survive, and those between the backup and the stop must be
-    undone. Only a write that overlaps the backup may go either way.
+    undone. A write that overlaps the backup may go either way. So may a later one to a VM, which
+    ``onezone reclaim`` can take from the replaced database.
     """
 
     backup_began: float
@@ -34,7 +37,8 @@ class Restore:
     stopped: float
 
     def undoes(self, call: Operation) -> bool:
-        return self.backup_ended < call.called < self.stopped
+        """Whether the restore must undo a call."""
+        return call.key != VM and self.backup_ended < call.called < self.stopped
 
 
 def judge(history: Sequence[Operation], restore: Restore | None) -> list[str]:
@@ -46,7 +50,7 @@ def judge(history: Sequence[Operation], restore: Restore | None) -> list[str]:
 
 
 def _surviving(history: Iterable[Operation], restore: Restore) -> Iterator[Operation]:
-    """Yield the calls that the restore does not undo. Those during the backup become unknown."""
+    """Yield the calls that can survive the restore; as unknown, if they may go either way."""
     for call in history:
         if call.returned < restore.backup_began or call.called >= restore.stopped:
             yield call
@@ -59,10 +63,10 @@ def _replay(history: Iterable[Operation]) -> Iterator[str]:
     expectations = defaultdict[Hashable, _Expectation](_Expectation)
     for call in history:
         if call.action != LIST:
-            expectations[call.key].note_write(call)
+            expectations[call.client, call.key].note_write(call)
         elif call.outcome is Outcome.OK:
-            for difference in expectations[call.key].compare(call.result):
-                yield f"{difference}, in the list of {call.key} at {call.called:.6f}"
+            for difference in expectations[call.client, call.key].compare(call.result):
+                yield f"{difference}, in the list at {call.called:.6f}"
 
 
 def _object_of(fact: str) -> str:
@@ -71,7 +75,7 @@ def _object_of(fact: str) -> str:
 
 @dataclass(slots=True)
 class _Expectation:
-    """What the next list of one key must and may have.
+    """What a tenant's next list of one kind must and may have.
 
     Attributes:
         maybe_deleted: objects whose deletion has an unknown outcome.
@@ -114,7 +118,7 @@ class _Expectation:
 
 
 def idle_keys(history: Sequence[Operation], since: float) -> list[str]:
-    """Describe each key that lacks an acknowledged add or delete since a time.
+    """Describe each kind of object that lacks an acknowledged add or delete since a time.
 
     A zone that refuses all work loses nothing, but must not pass.
     """
@@ -124,7 +128,7 @@ def idle_keys(history: Sequence[Operation], since: float) -> list[str]:
         if call.called >= since and call.outcome is Outcome.OK
     }
     return [
-        f"no {action} of {key} was acknowledged after {since:.6f}"
+        f"no {action} of any {key} was acknowledged after {since:.6f}"
         for key in dict.fromkeys(call.key for call in history)
         for action in (ADD, DELETE)
         if (key, action) not in acknowledged

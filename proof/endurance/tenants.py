@@ -17,7 +17,7 @@ from lab.processes import wait_until
 from lab.zonelab.zone import Zone
 from oned.cli.server.local_cloud import DemoCloud
 from proof.chaos.clients import Answer, Caller
-from proof.endurance.kinds import DEMO_ID, KINDS, Call, Item, Kind, Tokens
+from proof.endurance.kinds import DEMO_ID, KINDS, RESERVABLE_ID, Call, Item, Kind, Tokens
 from proof.endurance.ledger import ADD, DELETE, LIST
 from proof.linearizability import Operation, Outcome
 
@@ -27,16 +27,19 @@ _TURN_SECONDS = 0.5
 _LOGIN_SECONDS = 60
 """A tenant gets a new token this often. It is valid twice as long, and is left to expire."""
 
+_RESERVABLE = "NAME=spare VN_MAD=dummy BRIDGE=spare AR=[TYPE=IP4, IP=10.0.1.1, SIZE=250]"
 _OTHERS_MAY_USE = (-1, -1, -1, -1, -1, -1, 1, -1, -1)
 
 
 def create_cloud(zone: Zone, users: list[str]) -> None:
-    """Create the cloud of ``oned demo``, and users who may use it. This blocks."""
+    """Create the cloud of ``oned demo``, a second network, and users of both. This blocks."""
     client = zone.local.client(zone.endpoints()[zone.names[0]])
     cloud = DemoCloud(client, "GRAPHICS = [TYPE = VNC, RANDOM_PASSWD = YES]")
     wait_until(lambda: cloud.advance() is None, "running the demo's VMs")
     for noun in ("template", "image", "vn"):
         client.call(f"one.{noun}.chmod", DEMO_ID, *_OTHERS_MAY_USE)
+    client.call("one.vn.allocate", _RESERVABLE, -1)
+    client.call("one.vn.chmod", RESERVABLE_ID, *_OTHERS_MAY_USE)
     for user in users:
         client.call("one.user.allocate", user, PASSWORD, "core")
 
@@ -153,9 +156,8 @@ class Tenant:
 
     def _record(self, kind: Kind, action: str, fact: str, called: float, answer: Answer) -> None:
         """Append a call that has just returned to the history."""
-        key = f"{self.name}'s {kind.noun}s"
         result = answer.text or answer.value
         now = time.monotonic()
         self._records.history.append(
-            Operation(self._number, key, action, fact, result, called, now, answer.outcome)
+            Operation(self._number, kind.noun, action, fact, result, called, now, answer.outcome)
         )

@@ -13,7 +13,7 @@ OUTCOMES = {"?": Outcome.UNKNOWN, "!": Outcome.FAILED}
 THERE = "refused, deleted or undone, but there"
 
 
-def parse(script: str) -> tuple[list[Operation], Restore | None]:
+def parse(script: str, kind: str = "image") -> tuple[list[Operation], Restore | None]:
     """Build a history with one step a second. ``add?`` has no answer, and ``add!`` is refused."""
     calls, times = [], []
     for second, step in enumerate(script.split("; ")):
@@ -24,7 +24,7 @@ def parse(script: str) -> tuple[list[Operation], Restore | None]:
         outcome = OUTCOMES.get(verb[-1], Outcome.OK)
         action = verb.rstrip("?!")
         calls.append(
-            Operation(0, "vms", action, "".join(facts), facts, second, second + 0.5, outcome)
+            Operation(0, kind, action, "".join(facts), facts, second, second + 0.5, outcome)
         )
     return calls, Restore(*times) if times else None
 
@@ -68,13 +68,19 @@ def test_a_possible_history_passes(script: str) -> None:
 )
 def test_a_lost_or_doubled_write_is_reported_once(script: str, violation: str) -> None:
     (text,) = ledger.judge(*parse(script))
-    assert text.startswith(f"{violation}, in the list of vms")
+    assert text.startswith(f"{violation}, in the list")
+
+
+def test_only_vms_from_after_the_backup_may_be_reclaimed_or_not() -> None:
+    script = "add a; add b; BACKUP; DONE; add c; delete b; RESTORE; list a b; list a c"
+    assert ledger.judge(*parse(script, ledger.VM)) == []
+    assert len(ledger.judge(*parse(f"{script}; list", ledger.VM))) == 2
 
 
 def test_a_zone_that_has_begun_to_refuse_work_fails() -> None:
     history, _ = parse("add a; delete a; add! b; add? c; list")
     assert ledger.idle_keys(history, 0) == []
-    assert ledger.idle_keys(history, 1) == ["no add of vms was acknowledged after 1.000000"]
+    assert ledger.idle_keys(history, 1) == ["no add of any image was acknowledged after 1.000000"]
 
 
 def hour(**growth: float) -> list[Sample]:
