@@ -21,7 +21,7 @@ from proof.endurance.kinds import DEMO_ID, KINDS, RESERVABLE_ID, Call, Item, Kin
 from proof.endurance.ledger import ADD, DELETE, LIST
 from proof.linearizability import Operation, Outcome
 
-PASSWORD = "a tenant's password"
+PASSWORD = "tenants-password"
 
 _TURN_SECONDS = 0.5
 _LOGIN_SECONDS = 60
@@ -108,7 +108,7 @@ class Tenant:
     async def _list(self, kind: Kind) -> list[Item] | None:
         """Fetch and record the objects of a kind. Return them oldest first, or None on failure."""
         called = time.monotonic()
-        answer = await self._call(kind.listing(), self._secret)
+        answer = await self._call(kind.listing(), self._secret_for(kind))
         if answer.outcome is not Outcome.OK:
             return None
         items = sorted(kind.parse(answer.value), key=lambda item: item.name)
@@ -135,9 +135,12 @@ class Tenant:
                     choices.append((DELETE, item.name, kind.deletion(item)))
         if choices:
             action, fact, call = self._random.choice(choices)
-            secret = PASSWORD if isinstance(kind, Tokens) else self._secret
             called = time.monotonic()
-            self._record(kind, action, fact, called, await self._call(call, secret))
+            self._record(kind, action, fact, called, await self._call(call, self._secret_for(kind)))
+
+    def _secret_for(self, kind: Kind) -> str:
+        """Return the current login, or the password for tokens: one token cannot read others."""
+        return PASSWORD if isinstance(kind, Tokens) else self._secret
 
     async def _call(self, call: Call, secret: str) -> Answer:
         """Make a call with a password or token, and count its error.
