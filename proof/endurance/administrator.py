@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 import time
+from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 
 from lab.processes import BenchmarkError
@@ -13,6 +14,7 @@ from proof.endurance.ledger import Restore
 from proof.endurance.zone import FIRST, NAMES, SECOND, THIRD, InstalledZone, wait_until
 
 _ROTATION_STAGES = 3
+_OPERATION_SECONDS = 3.0
 _RELOAD_SECONDS = 3.0
 """The manual promises that servers load new certificates within two seconds."""
 
@@ -126,18 +128,31 @@ class Administrator:
         await wait_until(has_leader, f"a server has taken over from {name}")
 
     async def promote(self, name: str) -> None:
-        """Make a server the leader, unless it is."""
+        """Make a server the leader, unless it is. Retry once, since an election may interfere."""
+        try:
+            await self._promote_once(name)
+        except BenchmarkError:
+            await self._zone.wait_until_healthy()
+            await self._promote_once(name)
+
+    async def _promote_once(self, name: str) -> None:
         if await self._zone.leader() != name:
             await self._zone.command(name, "onezone", "server-promote", 0, name)
 
-    async def restore(self) -> None:
-        """Take a backup, let the tenants work on, and then take the whole zone back to it."""
+    async def restore(self, pause: AbstractAsyncContextManager[None]) -> None:
+        """Take a backup, let the tenants work on, and then take the whole zone back to it.
+
+        ``pause`` holds the tenants back while the servers stop, because a VM that is reclaimed in
+        the middle of an operation may need its owner's repair.
+        """
         zone = self._zone
         began = time.monotonic()
         await self._take_backup()
         ended = time.monotonic()
         await asyncio.sleep(_UNDONE_SECONDS)
-        await asyncio.gather(*map(zone.stop, NAMES))
+        async with pause:
+            await asyncio.sleep(_OPERATION_SECONDS)
+            await asyncio.gather(*map(zone.stop, NAMES))
         self.restored = Restore(began, ended, time.monotonic())
         options = ("--force", "--first-server", "--recovery-key", self._key)
         await zone.command(FIRST, "onedb", "restore", self._backup, *options)

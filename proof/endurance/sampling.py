@@ -8,6 +8,7 @@ import xmlrpc.client
 from collections.abc import Awaitable, Callable
 from itertools import count, cycle
 from pathlib import Path
+from statistics import fmean
 from typing import Any
 
 from lab.processes import BenchmarkError, resident_bytes
@@ -48,6 +49,7 @@ class Sampler:
         self._endpoints = cycle(caller.endpoints)
         self._vms = Vms(USER)
         self._serials = count()
+        self._references: list[float] = []
 
     async def sample(self) -> Sample:
         """Measure a healthy zone whose tenants are paused. Raise BenchmarkError if a call fails."""
@@ -71,14 +73,13 @@ class Sampler:
         return Process(pid, resident_bytes(pid) / 2**20, _descriptors(pid), status["log_base"])
 
     async def _cost(self, work: Callable[[], Awaitable[object]], times: int) -> Cost:
-        """Alternate between ``work`` and the reference, and return the mean CPU time of each."""
+        """Repeat ``work``, and return its mean CPU time, with that of the reference meanwhile."""
         pids = self._zone.processes().values()
-        reference = 0.0
+        self._references.clear()
         before = sum(map(_cpu_seconds, pids))
         for _ in range(times):
             await work()
-            reference += _reference_seconds()
-        return Cost((sum(map(_cpu_seconds, pids)) - before) / times, reference / times)
+        return Cost((sum(map(_cpu_seconds, pids)) - before) / times, fmean(self._references))
 
     async def _run_and_terminate_vm(self) -> None:
         await self._call(*self._vms.creation("brief"))
@@ -102,12 +103,17 @@ class Sampler:
         raise BenchmarkError(f"a VM is stuck: {vms}")
 
     async def _call(self, method: str, *arguments: object) -> Any:
-        """Call the next server, and return the result. Raise BenchmarkError on failure."""
+        """Call the next server, time the reference, and return the result of the call.
+
+        Raises:
+            BenchmarkError: the call has failed.
+        """
         answer = await self._caller.call_as(
             f"{USER}:{PASSWORD}", next(self._endpoints), f"one.{method}", *arguments
         )
         if answer.outcome is not Outcome.OK:
             raise BenchmarkError(f"one.{method}: {answer.text}")
+        self._references.append(_reference_seconds())
         return answer.value
 
 

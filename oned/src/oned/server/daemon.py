@@ -32,7 +32,15 @@ from oned.leader_hooks.floating import FloatingAddresses
 from oned.net import event_loop, pki
 from oned.net.listener import raise_descriptor_limit
 from oned.node import Metrics, Node
-from oned.server import assembly, copy_detection, database, identity, stopping, stored_settings
+from oned.server import (
+    allocator,
+    assembly,
+    copy_detection,
+    database,
+    identity,
+    stopping,
+    stored_settings,
+)
 from oned.server.fence_file import FenceFile, fenced_report
 from oned.server.moves import displacement
 from oned.server.stopping import StopEvents
@@ -64,7 +72,7 @@ def run(config: Config, environment: Environment) -> int:
     """Serve until a signal or a failure, and return the exit code.
 
     First it sets up logging, restricts the permissions of the state files, deletes abandoned
-    scratch files, and raises the limit of open files.
+    scratch files, raises the limit of open files, and tunes the memory allocator.
 
     Raises:
         OnedError: the server cannot be started as configured.
@@ -80,6 +88,7 @@ def run(config: Config, environment: Environment) -> int:
         with suppress(OSError):  # There may be no writable temporary directory.
             scratch.remove_abandoned(Path(tempfile.gettempdir()))
         raise_descriptor_limit()
+        allocator.limit_retained_memory()
         try:
             return event_loop.run(_serve(config, environment))
         except OnedError as error:
