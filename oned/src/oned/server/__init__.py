@@ -7,7 +7,7 @@ restored or copied data is a *copy*, and stays inactive while its *original* may
 Begin with ``daemon``, which runs the process, and ``assembly``, which wires its parts together.
 
 - Startup: ``identity``, ``stored_settings``, ``database``, ``mysql_copy``, ``service_files``,
-  ``credential_key`` and ``cloud_assembly``
+  ``credential_key``, ``allocator`` and ``cloud_assembly``
 - Shutdown and fencing: ``stopping`` and ``fence_file``
 - Rebuilds: ``forced_bootstrap``, ``restoring``, ``later_data`` and ``survivors``
 - Copied or rolled-back data: ``copy_detection``, ``original_probe``, ``compat`` and ``reverts``
