@@ -110,7 +110,10 @@ def test_an_image_is_downloaded_and_a_backup_becomes_a_template(demo, visit):
 def test_a_tenant_sees_their_own_cost_and_changes_their_password(demo, visit):
     dana, admin = demo.add_tenant("dana"), visit(demo.url, demo.session)
     vm = demo.run_vm("priced")
-    demo.call("vm.chown", demo.run_vm("billed", more="CPU_COST=36000"), 2, -1)
+    billed = demo.call("vm.allocate", "NAME=billed CPU=0.1 MEMORY=64 CPU_COST=36000", True)
+    demo.call("vm.chown", billed, 2, -1)  # before it runs, or the former owner gets a bill too
+    demo.call("vm.action", "release", billed)
+    settle(lambda: "<LCM_STATE>3<" not in demo.call("vm.info", billed))
     time.sleep(1)  # Bills count whole seconds.
     tenant = visit(demo.url, dana)
     tenant.go("cost", "No month has been calculated yet")

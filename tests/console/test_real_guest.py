@@ -86,7 +86,7 @@ def test_a_host_that_fails_says_why_and_is_fenced(zone, lab, visit):  # noqa: F8
     admin.inspect("host-error")
     admin.confirm("Confirm fencing")
     admin.sees("Fenced")
-    admin.go("zone", "1 host is out of service")
+    admin.go("zone", "127.0.0.1 is out of service")
 
 
 def test_a_check_shows_a_finding_until_it_is_fixed(zone, lab, visit):  # noqa: F811

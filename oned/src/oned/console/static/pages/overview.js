@@ -6,7 +6,7 @@ import { badge, card, heading, inline, link, meter, muted, toneOf } from "../wid
 import { events } from "./activity.js";
 import { availabilityTile, totalsQuery } from "./availability.js";
 import { quotaTiles } from "./quotas.js";
-import { healthOf, notice, problem } from "./zone.js";
+import { advice, affected, healthOf, notice, problem } from "./zone.js";
 
 const RECENT_ROWS = 8;
 const STEPS = {
@@ -60,7 +60,7 @@ const failures = (page, recent, named) =>
 
 const item = ({ problem: kind, tone, path, name, text, detail, remedy }) =>
   h(`li.callout.${tone}`, { "data-key": `${kind} ${path} ${name}` },
-    h("div", h("p", path ? link(path, h("bdi", name)) : h("bdi", name), ` ${text}.`), detail && h("p.remedy.note", inline(detail)), remedy && h("p.remedy", remedy)));
+    h("div", h("p", affected({ path, name, text })), detail && h("p.remedy.note", inline(detail)), advice(remedy)));
 
 function firstSteps(page, has) {
   const steps = Object.entries(STEPS).filter(([name]) => page.account.may_create.includes(name));

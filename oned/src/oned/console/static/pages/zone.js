@@ -3,20 +3,21 @@
 import { h } from "../dom.js";
 import { count, date, duration, moment, words } from "../format.js";
 import { formButton } from "../forms.js";
-import { badge, by, card, facts, heading, icon, link, mono, muted, wholeTable } from "../widgets.js";
+import { badge, by, card, facts, heading, icon, inline, link, mono, muted, wholeTable } from "../widgets.js";
 
 const ROLE_TONES = { leader: "accent", solo: "accent", follower: "good", candidate: "warn", down: "bad" };
 const FITNESS = { fit: ["good", "Fit to lead"], impaired: ["warn", "Impaired"], unknown: ["plain", "Fitness unknown"] };
 
 export const zone = {
-  views: () => ({ main: { view: "zone" } }),
+  views: () => ({ main: { view: "zone" }, objects: { view: "overview" } }),
 
-  render(page, { main }) {
+  render(page, { main, objects }) {
     if (!main) return heading("Zone");
     const { problems, level, notices = [] } = main;
+    const named = (list) => list.map((entry) => withNames(entry, objects?.attention ?? []));
     return [
       heading("Zone", { beside: badge(...healthOf(problems)) }),
-      problems.length + notices.length > 0 && h("ul.problems", problems.map(problem), notices.map(notice)),
+      problems.length + notices.length > 0 && h("ul.problems", named(problems).map(problem), named(notices).map(notice)),
       h("div.tiles",
         h("div.card.tile", muted("Raft term"), h("b", count(main.term)), h("small", `${count(main.commit)} entries committed`)),
         h("div.card.tile", muted("Level"), h("b", level.zone ?? "–"),
@@ -30,7 +31,19 @@ export const zone = {
 
 export const healthOf = (problems) => (problems.some((it) => it.is_critical) ? ["bad", "Needs attention"] : problems.length ? ["warn", "Degraded"] : ["good", "Healthy"]);
 
-const explained = ({ text, remedy }) => h("div", h("p", text), remedy && h("p.remedy", remedy));
+/** Return a sentence that names an object, with a link to it, and says what is wrong with it. */
+export const affected = ({ path, name, text }) => [path ? link(path, h("bdi", name)) : h("bdi", name), ` ${text}.`];
+
+/** Return a problem whose text has its objects' names instead of their IDs, if `attention` lists them. */
+function withNames(entry, attention) {
+  const sentences = attention.filter((object) => object.problem === entry.name).map((object) => [affected(object), " "]);
+  return sentences.length ? { ...entry, text: sentences } : entry;
+}
+
+/** Return the paragraph for a remedy, with its quoted commands as code. */
+export const advice = (remedy) => remedy && h("p.remedy", inline(remedy.replace(/(^|\s)'([^']+)'/g, "$1`$2`")));
+
+const explained = ({ text, remedy }) => h("div", h("p", text), advice(remedy));
 
 export const notice = (it) => h("li.callout.info", explained(it));
 
