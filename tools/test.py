@@ -25,12 +25,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
 from itertools import groupby
+from operator import attrgetter
 from typing import IO
 
 from lab import cpu_time
 from lab.results import today
 from tests.parts import GROUPS, PARTS, PREPARATIONS, QUICK, SLOW, Part
-from tools import commands, leftovers
+from tools import commands, leftovers, shared_hosts
 from tools.envs import clusters, kind_config
 from tools.idle_runner import IdleRunner
 from tools.test_status import FAILED, PASSED, SKIPPED, Record, Result
@@ -101,6 +102,8 @@ def pytest(part: Part, outcome: Outcome, log: IO[str] | None) -> None:
         file = cache / "v/cache/lastfailed"
         file.unlink(missing_ok=True)
         code = python([*common, *arguments], log)
+        if code and part.shared_hosts:  # A failed test may have damaged them.
+            shared_hosts.discard()
         names = json.loads(file.read_text()) if code == TESTS_FAILED and file.exists() else {}
         return sorted(names) or ([part.name] if code else [])
 
@@ -193,10 +196,14 @@ def run_all(parts: Sequence[Part]) -> list[Outcome]:
             pool.submit(run_in_background, part, lambda: foreground_end) for part in background
         ]
         outcomes = []
-        groups = groupby(foreground, lambda part: (part.needs_cluster, part.kind_workers))
-        for (needs_cluster, workers), group in groups:
+        setting = attrgetter("needs_cluster", "kind_workers", "shared_hosts")
+        groups = groupby(shared_hosts.gather(foreground), setting)
+        for (needs_cluster, workers, hosts), group in groups:
             os.environ[kind_config.WORKERS_VARIABLE] = str(workers or "")
-            with clusters.deleted_afterwards() if needs_cluster else nullcontext():
+            with (
+                clusters.deleted_afterwards() if needs_cluster else nullcontext(),
+                shared_hosts.kept() if hosts else nullcontext(),
+            ):
                 outcomes += [run(part) for part in group]
         foreground_end = time.monotonic()
         return outcomes + [future.result() for future in pending]

@@ -27,14 +27,17 @@ class Moment(Enum):
     AFTER = "finished"
 
 
-def install(lab: Lab) -> None:
-    """Call this before a leader connects."""
+def install(lab: Lab, *, in_programs: bool = True) -> None:
+    """Put the gates' programs on the hosts. Call this before a leader connects.
+
+    Without ``in_programs``, virsh and mv start faster, but cannot be held at ``Moment.DURING``.
+    """
     source = Path(__file__).with_name("host")
     (lab.shared / "gates").mkdir(exist_ok=True)
     (lab.shared / "gates").chmod(0o777)
     for host in lab.hosts:
         host.write("/usr/local/bin/proxy.py", (source / "proxy.py").read_text())
-        for name in ("python3", "virsh", "mv"):
+        for name in ("python3", "virsh", "mv") if in_programs else ("python3",):
             host.write(f"/usr/local/bin/{name}", (source / "wrapper").read_text(), 0o755)
 
 

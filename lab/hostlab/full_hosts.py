@@ -1,4 +1,4 @@
-"""A full host: an emulated machine with Debian's kernel, systemd, libvirt and AppArmor.
+"""A full host: a virtual machine with Debian's kernel, systemd, libvirt and AppArmor.
 
 The manual's commands prepare it. The lab adds only what ``machine/setup`` does.
 """
@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from lab.goprograms import NotBuilt
-from lab.hostlab import guests, processes, releases
+from lab.hostlab import acceleration, guests, processes, releases
 from lab.hostlab.hosts import SOURCE, Host
 from lab.hostlab.layout import Layout
 from lab.hostlab.processes import LabError, run, succeeds
@@ -136,7 +136,8 @@ class FullHost(Host):
     def _power_on(self) -> None:
         (self._seed / "started").unlink(missing_ok=True)
         mac = f"02:11:%d0:00:{self._lab.settings.lan:02x}:{self._number:02x}"
-        processes.start(self._pid_file, SOURCE / "machine/boot", self._disk, mac % 0, mac % 1)
+        boot = (SOURCE / "machine/boot", self._disk, mac % 0, mac % 1)
+        processes.start(self._pid_file, *boot, "kvm" if acceleration.has_nested_kvm() else "tcg")
 
     def _is_ready(self) -> bool:
         if not (self._seed / "started").exists() or not succeeds(*self.ssh("root"), "true"):

@@ -20,7 +20,7 @@ from dataclasses import asdict
 from operator import methodcaller
 from pathlib import Path
 
-from lab.hostlab import guests, packages, processes, records, releases
+from lab.hostlab import acceleration, guests, packages, processes, records, releases
 from lab.hostlab.full_hosts import FullHost
 from lab.hostlab.hosts import SOURCE, VIRSH, Host, stop
 from lab.hostlab.layout import Layout, Settings
@@ -92,11 +92,12 @@ class Lab(Layout):
             host.run("iptables", "-F", "INPUT", user="root")
 
     def up(
-        self, count: int = 2, *, kvm: bool = False, full: bool = False, debian: Sequence[int] = ()
+        self, count: int = 2, *, kvm: bool = True, full: bool = False, debian: Sequence[int] = ()
     ) -> None:
         """Start hosts. Those that run are kept, and a lab keeps its kind of host and its releases.
 
         Hosts take the releases in ``debian`` in turn. The default is HOSTLAB_DEBIAN, or else 12.
+        With ``kvm``, guests use KVM if it works on this machine. On full hosts they always do.
         """
         packages.require()
         debian = self.settings.debian if self.settings.hosts else debian or releases.chosen()
@@ -118,7 +119,8 @@ class Lab(Layout):
         else:
             lan = self.switch.start()
         full = self.settings.full if self.settings.hosts else full
-        self._save(Settings(lan, max(count, self.settings.hosts), kvm or full, full, debian))
+        kvm = self.settings.kvm if self.settings.hosts else full or (kvm and acceleration.has_kvm())
+        self._save(Settings(lan, max(count, self.settings.hosts), kvm, full, debian))
         with ThreadPoolExecutor() as pool:
             list(pool.map(methodcaller("install"), self.hosts))
             self._write_names()
@@ -158,10 +160,24 @@ class Lab(Layout):
 
 @contextmanager
 def temporary(
-    folder: Path, count: int = 2, *, full: bool = False, debian: Sequence[int] = ()
+    folder: Path,
+    count: int = 2,
+    *,
+    kvm: bool = True,
+    full: bool = False,
+    debian: Sequence[int] = (),
 ) -> Iterator[Lab]:
     """A lab that is removed afterwards, even if this process is killed."""
     packages.require()
+    with removed_afterwards(folder):
+        lab = Lab(folder)
+        lab.up(count, kvm=kvm, full=full, debian=debian)
+        yield lab
+
+
+@contextmanager
+def removed_afterwards(folder: Path) -> Iterator[None]:
+    """Remove the lab in ``folder``, if any, when the block ends or this process is killed."""
     down = (sys.executable, "-m", "lab.hostlab", "--dir", str(folder.resolve()), "down")
     with subprocess.Popen(
         # An interrupted run sends SIGTERM to everything that it started.
@@ -170,9 +186,7 @@ def temporary(
         cwd=SOURCE.parents[1],
         start_new_session=True,
     ):
-        lab = Lab(folder)
-        lab.up(count, full=full, debian=debian)
-        yield lab
+        yield
 
 
 @contextmanager

@@ -17,6 +17,8 @@ EARLIER = b"\x5a"
 GROUPS_MAX = 4
 _MB = 1 << 20
 _HOLDER = "onezone.host="
+_WITHOUT_NFS_RULE = "ln -sf /dev/null /etc/udev/rules.d/99-nfs.rules"
+"""That rule tunes NFS mounts, but costs an emulated host a second for each activated volume."""
 _READ = """
 [ -e "/dev/$0" ] || { lvchange -qq -K -ay "$0" && trap 'lvchange -qq -an "$0"' EXIT; }
 dd if="/dev/$0" of=/shared/lvm-read iflag=direct,skip_bytes,count_bytes bs=1M skip="$1" count="$2"
@@ -85,6 +87,7 @@ class San:
         host.run("sh", "-c", "udevadm settle; dmsetup remove_all", user="root")
 
     def _prepare(self, host: Host) -> None:
+        host.run("sh", "-ec", _WITHOUT_NFS_RULE, user="root")
         full_hosts.follow(host, STEPS)
         # Open connections lack the new group.
         host.run("sh", "-c", "loginctl terminate-user oneadmin || true", user="root")

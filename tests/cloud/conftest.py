@@ -22,12 +22,14 @@ from lab.hostlab.lvm import San
 def lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """Two hosts in this worker's network, or as many full hosts as the module's FULL_HOSTS says.
 
-    The module's DEBIAN, such as ``(12, 13)``, overrides HOSTLAB_DEBIAN.
+    The module's DEBIAN, such as ``(12, 13)``, overrides HOSTLAB_DEBIAN. With ``KVM = False``, its
+    guests are always emulated.
     No domain may ever run twice at once, and AppArmor may refuse nothing.
     """
     full = getattr(request.module, "FULL_HOSTS", 0)
     debian = getattr(request.module, "DEBIAN", ())
-    with _hosts(tmp_path_factory, full, debian) as lab, pytest.MonkeyPatch.context() as patch:
+    hosts = _hosts(tmp_path_factory, full, debian, kvm=getattr(request.module, "KVM", True))
+    with hosts as lab, pytest.MonkeyPatch.context() as patch:
         if full:
             patch.setattr("lab.cloudlab.cloud.WAIT_SECONDS", 600)
             patch.setattr("lab.cloudlab.cloud.POLL_SECONDS", 1)
@@ -37,11 +39,11 @@ def lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 
 
 def _hosts(
-    folders: pytest.TempPathFactory, full: int, debian: tuple[int, ...] = ()
+    folders: pytest.TempPathFactory, full: int, debian: tuple[int, ...] = (), *, kvm: bool = True
 ) -> AbstractContextManager[Lab]:
     if full and (folder := os.environ.get("HOSTLAB_DIR")):
         return kept(Path(folder), full, debian=debian)
-    return temporary(folders.mktemp("lab"), full or 2, full=bool(full), debian=debian)
+    return temporary(folders.mktemp("lab"), full or 2, kvm=kvm, full=bool(full), debian=debian)
 
 
 @pytest.fixture(scope="session")

@@ -122,22 +122,26 @@ class Marked(Guest):
     def mark(self) -> int:
         """Write a new marker, and return it."""
         self._highest = marker = self._highest + 1
-        self.host.virsh("; ".join(self._on_each_disk(f"write -f -P {marker} 0x{_OFFSET} 4k")))
-        self.check(marker)
+        self._check(marker, f"write -f -P {marker} 0x{_OFFSET} 4k")
         return marker
 
     def flush(self) -> None:
         """Write the host's cache of its disks to the storage."""
-        self.host.virsh("; ".join(self._on_each_disk("flush")))
+        self.host.virsh(self._qemu_io(self._writable_disks(), "flush"))
 
     def check(self, marker: int = 0) -> None:
         """Assert that the disks have the last marker, or have returned to an earlier one."""
-        self.marker = marker or self.marker
-        commands = self._on_each_disk(f"read -v 0x{_OFFSET} 1")
-        arguments = (f"one-{self.vm}", "; ".join(commands), str(len(commands)))
+        self._check(marker or self.marker)
+
+    def _check(self, marker: int, *commands: str) -> None:
+        """Run commands of qemu-io on each disk, and assert that all then have this marker."""
+        self.marker = marker
+        disks = self._writable_disks()
+        script = self._qemu_io(disks, *commands, f"read -v 0x{_OFFSET} 1")
+        arguments = (f"one-{self.vm}", script, str(len(disks)))
         answers = self.host.run("bash", "-c", _READ, *arguments, user="root")
         found = [int(it, 16) for it in re.findall(rf"{_OFFSET}: +(\w+)", answers)]
-        assert found == [self.marker] * max(len(commands), 1), answers
+        assert found == [self.marker] * max(len(disks), 1), answers
 
     def migrate(self, *, live: bool, datastore: int = -1) -> None:
         """Move to the other host, or live to another datastore of this one."""
@@ -157,14 +161,21 @@ class Marked(Guest):
     def _last(self, path: str) -> str:
         return self.cloud.info("vm", self.vm).findall(path)[-1].text or ""
 
-    def _on_each_disk(self, command: str) -> list[str]:
-        monitor = f"qemu-monitor-command one-{self.vm}"
-        drives = json.loads(self.host.virsh(f"{monitor} query-block"))["return"]
+    def _writable_disks(self) -> list[str]:
+        answer = self.host.virsh(f"qemu-monitor-command one-{self.vm} query-block")
         return [
-            f"{monitor} --hmp 'qemu-io -d {it['qdev']} \"{command}\"'"
-            for it in drives
-            if not it.get("inserted", {"ro": True})["ro"] and "flash" not in it["qdev"]
+            drive["qdev"]
+            for drive in json.loads(answer)["return"]
+            if not drive.get("inserted", {"ro": True})["ro"] and "flash" not in drive["qdev"]
         ]
+
+    def _qemu_io(self, disks: list[str], *commands: str) -> str:
+        """Return the script for virsh that runs each command of qemu-io on each disk."""
+        return "; ".join(
+            f"qemu-monitor-command one-{self.vm} --hmp 'qemu-io -d {disk} \"{command}\"'"
+            for command in commands
+            for disk in disks
+        )
 
 
 def hotplug(site: Site) -> None:

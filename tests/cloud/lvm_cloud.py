@@ -21,12 +21,14 @@ from oned.model.vm_states import State
 from tests.cloud.every_operation import SECONDS, Marked, Site
 
 KINDS = ("thick", "thin", "lvm")
+DISTINCT_KINDS = ("thick", "lvm")
+"""Enough for a VM that exists: "thin" has the datastores of the first, and the second's pools."""
 SAN_IMAGES, SAN_SYSTEM, FILE_IMAGES, COPIES = range(100, 104)
 MARKER_OFFSET = 0x80000
 """Where ``Marked`` writes."""
 TIMEOUTS = """
 TIMEOUTS = [ SSH = 90, LIBVIRT = 180, MOUNT = 60, COMMAND = 1200, UNPLUG = 300 ]
-MONITORING_INTERVAL_HOST = 120
+MONITORING_INTERVAL_HOST = 600
 """
 
 
@@ -36,8 +38,9 @@ def cleared(san: San) -> Iterator[Lab]:
     with kept(san.lab.folder) as lab, pytest.MonkeyPatch.context() as patch:
         patch.setattr("lab.cloudlab.cloud.WAIT_SECONDS", 600)
         patch.setattr("lab.cloudlab.cloud.POLL_SECONDS", 1)
-        san.groups.clear()
-        san.start()
+        if san.groups:
+            san.groups.clear()
+            san.start()
         yield lab
         assert not records.overlaps(lab.runs())
         assert not lab.denials()
@@ -51,7 +54,7 @@ def create_groups(lab: Lab, luns: Sequence[str], metadata: str = "128m") -> None
 @contextmanager
 def sites(lab: Lab, folder: Path) -> Iterator[dict[str, Site]]:
     """A zone with the manual's datastores, by their kind. Their volume groups must exist."""
-    gates.install(lab)
+    gates.install(lab, in_programs=False)
     with servers.running(folder / "zone", lab) as zone:
         zone.configure(lambda _: TIMEOUTS)
         cloud = Cloud(zone.client(), lab)

@@ -72,7 +72,7 @@ class Tenant:
         template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
         script = f'CONTEXT = [START_SCRIPT_BASE64 = "{encoded(RUNNER)}", '
         template = template.replace("CONTEXT = [", script)
-        template += "" if cloud.lab.settings.kvm else MIGRATABLE
+        template += "" if cloud.lab.settings.full else MIGRATABLE
         template += f"NIC = [NETWORK_ID = {network}]\n"
         vms = [cloud.deploy(template, host) for host in cloud.lab.hosts]
         for vm in vms:

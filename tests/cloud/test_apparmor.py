@@ -1,5 +1,6 @@
-"""Every operation works on hosts whose AppArmor enforces Debian's profiles, with no denial.
+"""Local and linked datastores work on hosts whose AppArmor enforces Debian's profiles.
 
+test_nfs.py runs every operation under the same profiles.
 The zone is an import, so that it also has a guest to adopt.
 """
 
@@ -28,8 +29,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(5400)]
 FULL_HOSTS = 2
 OPENNEBULAS_RULE = "/shared/datastore-*/** rwk,\n"
 """For the real paths of the datastores, as its manual has it for /var/lib/one/datastores."""
-OWN_GUEST = ("uefi", "direct_boot")
-"""These run before the other operations' guest starts, since even an idle one costs time."""
+NEW_PATHS = ("datastore_move", "backup", "uefi")
+"""The operations in which a guest opens other files than its disks, here through symbolic links."""
 SLOW_HOSTS = """
 TIMEOUTS = [ SSH = 180, LIBVIRT = 180, MOUNT = 60, COMMAND = 1800, UNPLUG = 600 ]
 MONITORING_INTERVAL_HOST = 900
@@ -138,11 +139,6 @@ def test_a_live_migration_copies_the_disk_and_outlives_the_leader(local: Marked)
     assert int(boots) == 1
 
 
-@pytest.mark.parametrize("name", OWN_GUEST)
-def test_other_ways_to_boot(shared: Site, name: str) -> None:
-    OPERATIONS[name](shared)
-
-
 def test_a_guest_is_confined_to_its_own_files(shared: Site, lab: Lab) -> None:
     guest = shared.guest()
     host, profile = guest.host, profile_of(guest)
@@ -162,6 +158,6 @@ def test_vnc(shared: Site) -> None:
             assert viewer.recv(4) == b"RFB "
 
 
-@pytest.mark.parametrize("name", [it for it in OPERATIONS if it not in OWN_GUEST])
+@pytest.mark.parametrize("name", NEW_PATHS)
 def test_on_shared_storage(shared: Site, name: str) -> None:
     OPERATIONS[name](shared)

@@ -87,10 +87,11 @@ def test_clock_groups_ownership_and_rules(cloud: Cloud, host: Host) -> None:
 
 def test_virtualization_and_confinement(cloud: Cloud, host: Host) -> None:
     unconfined = f"echo 'security_driver = \"none\"' >> {QEMU_CONF}; systemctl restart libvirtd"
+    module = as_root(host, "ls /sys/module/kvm/holders").strip()
     assert_named(
         cloud,
         host,
-        Fault("modprobe -r kvm_amd", "^ERROR: KVM is not available.*modprobe kvm_amd"),
+        Fault(f"modprobe -r {module}", f"^ERROR: KVM is not available.*modprobe {module}"),
         Fault(unconfined, "AppArmor does not confine guests"),
         Fault("true", "cannot migrate to it from .* confines them with apparmor"),
     )

@@ -127,7 +127,7 @@ FAULTS = {
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    with temporary(tmp_path_factory.mktemp("lab"), 3) as lab:
+    with temporary(tmp_path_factory.mktemp("lab"), 3, kvm=False) as lab:
         for host in lab.hosts:
             as_root(host, "ip link add trunk mtu 1550 type veth peer name plain")
         yield lab

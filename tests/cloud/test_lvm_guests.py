@@ -17,7 +17,14 @@ from oned.model.vm_states import State
 from tests.cloud import every_operation, lvm_cloud
 from tests.cloud.backup_cloud import Vault
 from tests.cloud.every_operation import SECONDS, Marked, Site
-from tests.cloud.lvm_cloud import KINDS, MARKER_OFFSET, check_placement, terminate, volumes_of
+from tests.cloud.lvm_cloud import (
+    DISTINCT_KINDS,
+    KINDS,
+    MARKER_OFFSET,
+    check_placement,
+    terminate,
+    volumes_of,
+)
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(3600)]
 
@@ -83,12 +90,26 @@ def test_snapshots(site: Site) -> None:
     every_operation.disk_snapshots(site)
 
 
+@pytest.mark.parametrize("kind", DISTINCT_KINDS)
+def test_a_running_guest_with_two_disks_is_cloned(site: Site, san: San, kind: str) -> None:
+    guest = site.guest()
+    disk = guest.attach(f"IMAGE_ID = {site.tiny()}")
+    marker = guest.mark()
+    clone = Marked(site.cloud, site.zone, guest.change("clone", f"copy-{kind}", False))
+    guest.mark()
+    clone.wait()
+    assert len(volumes_of(clone)) == 2
+    clone.check(marker)
+    terminate(san, clone)
+    guest.change("detach", disk)
+
+
 def is_stalled(guest: Marked, target: Host) -> bool:
     assert not guest.cloud.info("vm", guest.vm).findtext(".//ERROR"), guest.call("log")
     return target.run("iptables", "-nvxL", "INPUT", "1", user="root").split()[0] != "0"
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", DISTINCT_KINDS)
 def test_a_live_migration_outlasts_the_leader(site: Site, san: San, kind: str) -> None:
     """The marker is written once the target is prepared, and on thin disks to a new block."""
     guest, zone, cloud = site.guest(), site.zone, site.cloud
@@ -118,7 +139,7 @@ def test_a_live_migration_outlasts_the_leader(site: Site, san: San, kind: str) -
         guest.change("disksnapshotdelete", 0, snapshot)
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", DISTINCT_KINDS)
 def test_backup_and_restore(site: Site) -> None:
     guest, vault = site.guest(), Vault(site.cloud, "rsync")
     saved = guest.mark()
@@ -131,7 +152,7 @@ def test_backup_and_restore(site: Site) -> None:
 
 
 def test_guests_restart_when_their_host_is_fenced(sites: dict[str, Site], san: San) -> None:
-    guests = [it.guest() for it in sites.values()]
+    guests = [sites[kind].guest() for kind in DISTINCT_KINDS]
     cloud, lost = guests[0].cloud, guests[0].host
     (survivor,) = (it for it in cloud.lab.hosts if it.name != lost.name)
     for guest in guests:

@@ -21,7 +21,13 @@ from tests.cloud import every_operation, lvm_cloud
 from tests.cloud.backup_cloud import Vault
 from tests.cloud.every_operation import SECONDS, Marked, Site
 from tests.cloud.host_checks import Fault, as_root, assert_named
-from tests.cloud.lvm_cloud import KINDS, MARKER_OFFSET, check_placement, terminate, volumes_of
+from tests.cloud.lvm_cloud import (
+    DISTINCT_KINDS,
+    MARKER_OFFSET,
+    check_placement,
+    terminate,
+    volumes_of,
+)
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(3600)]
 
@@ -216,7 +222,7 @@ def test_a_lun_without_multipath_is_named(lab: Lab, sites: dict[str, Site], iscs
     assert_named(sites["lvm"].cloud, host, Fault(cause, f"{OTHER_GROUP} uses /dev/sd. but", repair))
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", DISTINCT_KINDS)
 def test_a_guest_rests_moves_and_is_copied(
     lab: Lab, sites: dict[str, Site], san: San, kind: str
 ) -> None:

@@ -23,6 +23,8 @@ from oned.model.vm_states import State
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
+KVM = False  # Only emulated CPUs differ between hosts.
+
 SAVE, POWEROFF, HARD = range(3)
 
 

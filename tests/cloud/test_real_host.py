@@ -14,6 +14,8 @@ from tests.cloud.contract_hosts import RealHost, do, send, until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
+KVM = False  # A test expects the advice for a host without it.
+
 
 @pytest.fixture
 async def host(lab: Lab, tiny_image: str) -> AsyncIterator[RealHost]:

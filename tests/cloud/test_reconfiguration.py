@@ -19,6 +19,8 @@ from oned.model.vm_states import State
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
 
+KVM = False  # A test expects the emulator's limits.
+
 MEMORY_MB = 192
 START_SCRIPT = b"""#!/bin/sh
 echo online_movable >/sys/devices/system/memory/auto_online_blocks

@@ -18,6 +18,8 @@ from oned.cli.client import ClientError
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
+KVM = False  # Only emulated CPUs differ between hosts.
+
 SAVE, POWEROFF_HARD = 0, 2
 
 

@@ -1,15 +1,25 @@
-"""Declares the slow parts on full hosts: virtual machines with their own kernel."""
+"""Declares the slow parts on full hosts: virtual machines with their own kernel.
+
+Of the parts that share hosts, the one that damages them comes last.
+"""
 
 from tests.parts.groups import LVM
 from tests.parts.part import Part, files
 
 
 def _on_full_hosts(
-    name: str, description: str, tests: tuple[str, ...], *needs: str, inputs: tuple[str, ...]
+    name: str,
+    description: str,
+    tests: tuple[str, ...],
+    *needs: str,
+    inputs: tuple[str, ...],
+    hosts: str = "",
 ) -> Part:
     """Return a part that runs one test at a time: two emulated hosts take most of two cores."""
     needs = ("network tools", "host lab", "full hosts", *needs)
-    return Part(name, description, tests, inputs=inputs, needs=needs, workers_per_cpu=0)
+    return Part(
+        name, description, tests, inputs=inputs, needs=needs, workers_per_cpu=0, shared_hosts=hosts
+    )
 
 
 _SAN = ("full hosts of both releases", "iSCSI")
@@ -17,17 +27,18 @@ _SAN = ("full hosts of both releases", "iSCSI")
 FULL_HOSTS = (
     _on_full_hosts(
         "apparmor",
-        "every operation on a VM, and an adoption, on [full hosts](host-lab.md) with AppArmor"
-        " enforcing",
+        "local and linked datastores, and an adoption, on [full hosts](host-lab.md) with AppArmor",
         ("tests/cloud/test_apparmor.py",),
         inputs=("domain", "agent", "disks", "backups"),
+        hosts="files",
     ),
     _on_full_hosts(
         "nfs",
-        "every operation on NFSv4 with `root_squash`, and its locks, on two full hosts",
+        "every operation on NFSv4 with `root_squash`, and its locks, under AppArmor",
         files("tests/cloud", "nfs"),
         "NFS",
-        inputs=("agent", "disks", "backups"),
+        inputs=("domain", "agent", "disks", "backups"),
+        hosts="files",
     ),
     _on_full_hosts(
         "nfs-faults",
@@ -39,13 +50,44 @@ FULL_HOSTS = (
         ),
         "NFS",
         inputs=("agent", "disks", "vms", "import"),
+        hosts="files",
+    ),
+    _on_full_hosts(
+        "lvm",
+        "the storage contract for the driver `lvm`, on two full hosts",
+        ("tests/cloud/test_storage_contract.py::*[real-lvm",),
+        inputs=LVM,
+        hosts="lvm",
+    ),
+    _on_full_hosts(
+        "lvm-copies",
+        "the storage contract for `fs_lvm_ssh`, thin and thick",
+        ("tests/cloud/test_storage_contract.py::*[real-fs_lvm",),
+        inputs=LVM,
+        hosts="lvm",
+    ),
+    _on_full_hosts(
+        "lvm-volumes",
+        "earlier data, a fenced host's stale pool, images on LVM and the group's lock, on two"
+        " full hosts",
+        files("tests/cloud", "lvm lvm_lock"),
+        inputs=LVM,
+        hosts="lvm",
     ),
     _on_full_hosts(
         "lvm-guests",
-        "real guests on each LVM variant, on two full hosts: hotplug, resize, snapshots and "
-        "backups",
+        "real guests on each LVM variant, on two full hosts: hotplug, resize, snapshots, "
+        "clones and backups",
         ("tests/cloud/test_lvm_guests.py",),
         inputs=(*LVM, "backups"),
+        hosts="lvm",
+    ),
+    _on_full_hosts(
+        "lvm-moving-in",
+        "adoption of VMs in OpenNebula's LVM layout",
+        files("tests/cloud", "lvm_moving_in"),
+        inputs=(*LVM, "import"),
+        hosts="lvm",
     ),
     _on_full_hosts(
         "lvm-faults",
@@ -55,6 +97,16 @@ FULL_HOSTS = (
             "tests/cloud/test_lvm_guests.py::test_guests_restart_when_their_host_is_fenced",
         ),
         inputs=(*LVM, "vms"),
+        hosts="lvm",
+    ),
+    _on_full_hosts(
+        "lvm-actions",
+        "a guest on thick and thin LVM is suspended, stopped, undeployed, migrated cold, saved "
+        "as an image and restored as a new VM",
+        ("tests/cloud/test_lvm_san.py::test_a_guest_rests_moves_and_is_copied",),
+        *_SAN,
+        inputs=(*LVM, "vms", "backups"),
+        hosts="iscsi",
     ),
     _on_full_hosts(
         "lvm-san",
@@ -63,39 +115,7 @@ FULL_HOSTS = (
         files("tests/cloud", "lvm_san"),
         *_SAN,
         inputs=LVM,
-    ),
-    _on_full_hosts(
-        "lvm-actions",
-        "a guest on each LVM variant is suspended, stopped, undeployed, migrated cold, saved "
-        "as an image and restored as a new VM",
-        ("tests/cloud/test_lvm_san.py::test_a_guest_rests_moves_and_is_copied",),
-        *_SAN,
-        inputs=(*LVM, "vms", "backups"),
-    ),
-    _on_full_hosts(
-        "lvm-moving-in",
-        "adoption of VMs in OpenNebula's LVM layout",
-        files("tests/cloud", "lvm_moving_in"),
-        inputs=(*LVM, "import"),
-    ),
-    _on_full_hosts(
-        "lvm",
-        "the storage contract for the driver `lvm`, on two full hosts",
-        ("tests/cloud/test_storage_contract.py::*[real-lvm",),
-        inputs=LVM,
-    ),
-    _on_full_hosts(
-        "lvm-copies",
-        "the storage contract for `fs_lvm_ssh`, thin and thick",
-        ("tests/cloud/test_storage_contract.py::*[real-fs_lvm",),
-        inputs=LVM,
-    ),
-    _on_full_hosts(
-        "lvm-volumes",
-        "earlier data, a fenced host's stale pool, images on LVM and the group's lock, on two"
-        " full hosts",
-        files("tests/cloud", "lvm lvm_lock"),
-        inputs=LVM,
+        hosts="iscsi",
     ),
     _on_full_hosts(
         "full-host-check",

@@ -19,6 +19,7 @@ class Part:
         workers_per_cpu: pytest processes; 0 runs one test at a time.
         background: it only computes, and runs on the CPU time that the other parts leave.
         kind_workers: the worker nodes of its cluster, if not those of kind-config.yaml.
+        shared_hosts: parts with the same word use the same full hosts, in their declared order.
     """
 
     name: str
@@ -30,6 +31,7 @@ class Part:
     workers_per_cpu: int = 2
     background: bool = False
     kind_workers: int | None = None
+    shared_hosts: str = ""
 
     @property
     def needs_cluster(self) -> bool:

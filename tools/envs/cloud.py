@@ -18,7 +18,7 @@ from pathlib import Path
 
 from lab.cloudlab import servers
 from lab.cloudlab.cloud import NAME, Cloud, vm_template
-from lab.hostlab import guests, packages
+from lab.hostlab import acceleration, guests, packages
 from lab.hostlab.lab import DEFAULT_FOLDER, Lab
 from lab.processes import BenchmarkError
 from oned.cli.client import Client, ClientError
@@ -113,10 +113,7 @@ def start_hosts() -> Local | OnKind:
         )
     packages.install()
     guests.build()
-    kvm = LAB.settings.kvm
-    if not LAB.hosts:
-        commands.say("trying whether a guest boots with KVM")
-        kvm = guests.boots_with("kvm")
+    kvm = LAB.settings.kvm if LAB.hosts else acceleration.has_kvm()
     commands.say(f"starting two hosts with {'KVM' if kvm else 'emulation (QEMU)'}")
     LAB.up(2, kvm=kvm)
     OWNER.write_text(zone.name)

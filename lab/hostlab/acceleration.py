@@ -1,0 +1,31 @@
+"""Decides whether a lab uses this machine's KVM, or emulates processors."""
+
+from __future__ import annotations
+
+import os
+from functools import cache
+from pathlib import Path
+
+from lab.hostlab import guests
+from lab.hostlab.processes import LabError
+
+VARIABLE = "HOSTLAB_KVM"
+
+
+def has_kvm() -> bool:
+    """Return True if a guest boots with KVM, unless HOSTLAB_KVM is ``no``."""
+    choice = os.environ.get(VARIABLE) or "auto"
+    if choice not in ("auto", "no"):
+        raise LabError(f"{VARIABLE} takes auto or no, not {choice!r}")
+    return choice == "auto" and _guest_boots()
+
+
+def has_nested_kvm() -> bool:
+    """Return True if a full host can run under KVM, and offer KVM to its own guests."""
+    switches = Path("/sys/module").glob("kvm_*/parameters/nested")
+    return has_kvm() and any(switch.read_text().strip() in ("1", "Y") for switch in switches)
+
+
+@cache
+def _guest_boots() -> bool:
+    return Path("/dev/kvm").exists() and guests.boots_with("kvm")
