@@ -27,7 +27,7 @@ def copy_manual(root: Path, destination: Path) -> None:
     """Write Zensical's input to ``destination``. Exits if a link's target is not below ``root``."""
     pages = sorted(page for pattern in _PAGES for page in root.glob(pattern))
     queue = list(pages)
-    broken = []
+    broken: list[str] = []
 
     def follow_link(match: re.Match[str]) -> str:
         """Queue the target of a link in ``source``, and return its relative path on the site."""
