@@ -20,7 +20,7 @@ from lab.cloudlab.cloud import NAME, Cloud, id_of, settle
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
-from oned.agent.formats import s3 as signing
+from oned.agent.protocol.bucket import signed_url
 from oned.cli.client import Client
 from oned.resources.markets import attributes
 from oned.template import Template
@@ -137,7 +137,7 @@ def test_an_image_goes_to_s3_and_back_while_leaders_die(cloud, zone: Servers, s3
         key = cloud.info("marketapp", app).findtext("SOURCE", "").removeprefix("s3://apps/")
         # What an agent leaves that is killed during its upload.
         place = attributes.bucket(Template.parse(bucket(s3)))
-        url = signing.signed_url(place, "POST", key, {"uploads": ""}, now=time.time())
+        url = signed_url(place, "POST", key, {"uploads": ""}, now=time.time())
         urllib.request.urlopen(url, b"").close()
         assert s3.unfinished("apps")
         s3.process.send_signal(signal.SIGSTOP)

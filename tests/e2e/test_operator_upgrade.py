@@ -30,6 +30,7 @@ from tools.envs import clusters
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
+PAGE = (kube.ROOT / "docs" / "how-to" / "upgrade.md").read_text()
 NEWER = "0.6.999"
 LEVELS = {"0.3": 4, "0.4": 5, "0.5": 6}
 """The releases that are upgraded from, with their zone levels."""
@@ -78,8 +79,7 @@ class State:
 
 def documented(begins: str) -> list[str]:
     """The one command of the page that begins so, in words."""
-    page = (kube.ROOT / "docs" / "how-to" / "upgrade.md").read_text()
-    (found,) = re.findall(rf"^{re.escape(begins)} .*$", page, re.MULTILINE)
+    (found,) = re.findall(rf"^{re.escape(begins)} .*$", PAGE, re.MULTILINE)
     return shlex.split(found)
 
 
@@ -296,8 +296,9 @@ def allow_skipping(blocked: onezones.Zone, other: onezones.Zone) -> None:
     """See that a rollout that skips a minor version is blocked, and override that in both zones."""
     blocked.wait_until_waiting_for("UpgradeBlocked", timeouts.OPERATOR_READY)
     assert not image_of(blocked).endswith(TAG)
-    *annotate, _, override = documented("kubectl annotate")
-    kube.run(*annotate, blocked.name, other.name, override, "-n", blocked.namespace)
+    (annotation,) = re.findall(r"`(\S+)=VERSION`", PAGE)
+    zones = ("onezone", blocked.name, other.name)
+    kube.kubectl("-n", blocked.namespace, "annotate", *zones, f"{annotation}={TAG}")
 
 
 @timeouts.limit(1800)

@@ -10,6 +10,7 @@ import pytest
 
 from lab.history import RELEASES
 from oned.errors import OnedError
+from oned.model.federation.membership import FEDERATION_LEVEL
 from onezone_operator.zone.codec import parse_report
 from tests.oned.processes.backups import managed
 from tests.oned.processes.federated import Zone, until
@@ -126,7 +127,7 @@ def upgrade(zones):
         zone.up()
         until(lambda zone=zone: zone.report()["level"]["zone"] == zone.report()["level"]["known"])
         add_users(zones, f"upgraded-{zone.directory.name}")
-    until(lambda: [it.federation()["level"] for it in zones] == [2, 2, 2], SECONDS)
+    until(lambda: [it.federation()["level"] for it in zones] == [FEDERATION_LEVEL] * 3, SECONDS)
 
 
 def restore_without_loss(zones, backup, occasion):
@@ -152,7 +153,7 @@ def test_zones_of_0_4_are_upgraded_restored_and_replaced_by_a_standby(tmp_path, 
     upgrade(zones)
     restore_without_loss(zones, master.back_up(tmp_path / "new.bck"), "new")
     restore_without_loss(zones, old, "old")
-    assert [it.federation()["level"] for it in zones] == [2, 2, 2]
+    assert [it.federation()["level"] for it in zones] == [FEDERATION_LEVEL] * 3
     lose_the_masters_site(tmp_path, place, zones)
 
 
