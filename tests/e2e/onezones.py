@@ -187,7 +187,8 @@ class Zone:
 
     def session(self) -> str:
         """Oneadmin's credentials."""
-        secret = kube.kubectl_json("-n", self.namespace, "get", "secret", f"{self.name}-auth")
+        reference = self.get()["spec"].get("credentialsSecretRef", {"name": f"{self.name}-auth"})
+        secret = kube.kubectl_json("-n", self.namespace, "get", "secret", reference["name"])
         return base64.b64decode(secret["data"]["one_auth"]).decode().strip()
 
     def url(self) -> str:

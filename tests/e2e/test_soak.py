@@ -117,6 +117,7 @@ def test_no_acknowledged_write_is_lost(
     if commit := request.config.getoption("--soak-release", default=None):
         present = image_of(request.getfixturevalue("zone"))
         manifest["spec"]["image"] = former_image(cluster, present, commit, tmp_path)
+        del manifest["spec"]["protectCredentials"]  # Earlier releases do not support it.
     zone = onezones.make(namespace, manifest, 3)
     taking = Steps(zone, seed)
     kube.step(f"soak: {steps} steps of seed {seed}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from tests.e2e import buckets, kube, timeouts
+from tests.e2e import buckets, https, kube, timeouts
 from tests.e2e.archives import names, wait_until_archived, write
 from tests.e2e.restored_copies import wait_for
 from tests.e2e.zones_with_buckets import store, zone_of
@@ -23,7 +23,11 @@ def test_a_planned_promotion_waits_for_the_handover_and_loses_nothing(
     primary = zone_of(namespace, "first", 1, archive=archive)
     wait_until_archived(primary)
     followed = {"zoneName": "first", **archive}
-    standby = zone_of(namespace, "second", 3, archive=archive, standby=followed)
+    # The credentials are protected, so a planned promotion needs the primary's key.
+    key = https.secret(primary, "first-peers")["one_key"].decode()
+    buckets.make_secret(namespace, "onezone-auth", {"one_auth": "oneadmin:its-own", "one_key": key})
+    keys = {"credentialsSecretRef": {"name": "onezone-auth"}}
+    standby = zone_of(namespace, "second", 3, archive=archive, standby=followed, **keys)
     assert "standby" in wait_for(standby, "NotActivated")
     write(primary, "followed")
     kube.wait_until("the standby has the write", lambda: names(standby) == ["followed"], 60)
