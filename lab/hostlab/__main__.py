@@ -59,7 +59,7 @@ def _arguments() -> argparse.Namespace:
     subparsers = parser.add_subparsers(dest="verb", required=True)
     verbs = {verb: subparsers.add_parser(verb, help=text) for verb, text in VERBS.items()}
     verbs["up"].add_argument("count", nargs="?", type=int, default=2)
-    verbs["up"].add_argument("--full", action="store_true", help="emulated machines")
+    verbs["up"].add_argument("--full", action="store_true", help="machines with their own kernel")
     for verb in ("ssh", "kill", "cut", "heal", "bmc"):
         verbs[verb].add_argument("host")
     verbs["ssh"].add_argument("command", nargs=argparse.REMAINDER)

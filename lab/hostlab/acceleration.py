@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import threading
 from functools import cache
 from pathlib import Path
 
@@ -10,6 +11,8 @@ from lab.hostlab import guests
 from lab.hostlab.processes import LabError
 
 VARIABLE = "HOSTLAB_KVM"
+_PROBE_LOCK = threading.Lock()
+"""Hosts start in parallel, and must agree although the probe depends on timing."""
 
 
 def has_kvm() -> bool:
@@ -17,7 +20,8 @@ def has_kvm() -> bool:
     choice = os.environ.get(VARIABLE) or "auto"
     if choice not in ("auto", "no"):
         raise LabError(f"{VARIABLE} takes auto or no, not {choice!r}")
-    return choice == "auto" and _guest_boots()
+    with _PROBE_LOCK:
+        return choice == "auto" and _guest_boots()
 
 
 def has_nested_kvm() -> bool:

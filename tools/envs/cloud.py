@@ -156,7 +156,7 @@ def down() -> None:
     try:
         if LAB.hosts and owner() and (zone := find_zone(owner())):
             commands.say("deleting the lab's VMs, images, network and hosts")
-            LAB.up(kvm=LAB.settings.kvm)  # only a host can confirm that a VM is gone
+            LAB.up()  # only a host can confirm that a VM is gone
             Cloud(zone.client(), LAB).unregister()
     finally:
         LAB.down()
