@@ -48,6 +48,7 @@ def test_an_interrupted_run_has_reported_a_hang_but_no_starved_test(tmp_path):
     assert float(rows[1][0]) >= 0.5
 
 
+@pytest.mark.timeout(900)  # Beside busy workers, idle priority gets a thousandth of a CPU.
 def test_a_part_in_the_background_has_its_own_times(tmp_path, monkeypatch):
     monkeypatch.setattr(runner, "_REPORTS", tmp_path)
     monkeypatch.setattr(runner, "_IDLE", IdleRunner())
