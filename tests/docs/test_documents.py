@@ -135,7 +135,8 @@ def test_settings_are_those_of_oned_conf(path: Path, text: str):
 
 
 def test_every_label_and_annotation_is_explained():
-    rows = [line for line in pages.build_labels().splitlines() if line.startswith("| `onezone.dev")]
+    page = pages.PAGES["labels.md"]()
+    rows = [line for line in page.splitlines() if line.startswith("| `onezone.dev")]
     assert len(rows) > 1
     assert [row for row in rows if row.endswith("|  |")] == []
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import copy
 import inspect
 import json
@@ -10,7 +9,6 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import fields
 from functools import partial
-from itertools import pairwise
 from typing import Any
 
 import click
@@ -32,6 +30,7 @@ from tools.docs import (
     conditions,
     fixtures,
     impairments,
+    labels,
     life_cycle,
     limits,
     monitoring,
@@ -341,43 +340,6 @@ def build_rbac() -> str:
     return "\n".join(parts) + "\n"
 
 
-# --- labels and annotations ------------------------------------------------------
-
-
-def build_labels() -> str:
-    """List the project's own labels and annotations, and the standard labels that it sets."""
-    own = {
-        getattr(naming, name): (name.rpartition("_")[2].lower(), _code(meaning))
-        for name, meaning in _documented(inspect.getsource(naming)).items()
-        if name.endswith(("_LABEL", "_ANNOTATION"))
-        and getattr(naming, name).startswith(f"{naming.GROUP}/")
-    }
-    selecting = ", ".join(f"`{name}`" for name in naming.selector_labels(""))
-    parts = [
-        "# Labels and annotations\n",
-        "## Defined by OneZone\n",
-        "| name | kind | meaning |\n|---|---|---|",
-        *(f"| `{name}` | {kind} | {meaning} |" for name, (kind, meaning) in sorted(own.items())),
-        "\n## On every object of a zone\n",
-        "| label | value |\n|---|---|",
-        *(f"| `{name}` | `{value}` |" for name, value in naming.object_labels("<zone>").items()),
-        f"\nThe servers' pods are selected by {selecting}.",
-    ]
-    return "\n".join(parts) + "\n"
-
-
-def _documented(source: str) -> dict[str, str]:
-    """Return the docstring of each annotated constant as one line, or an empty string."""
-    meanings = {}
-    for each, after in pairwise([*ast.parse(source).body, ast.Pass()]):
-        if isinstance(each, ast.AnnAssign) and isinstance(each.target, ast.Name):
-            text = ""
-            if isinstance(after, ast.Expr) and isinstance(after.value, ast.Constant):
-                text = " ".join(str(after.value.value).split())
-            meanings[each.target.id] = text
-    return meanings
-
-
 PAGES: dict[str, Callable[[], str]] = {
     "onezone.md": lambda: build_resource(naming.PLURAL),
     "onezonebackup.md": lambda: build_resource(naming.BACKUP_PLURAL),
@@ -392,7 +354,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "alerts.md": monitoring.build_alerts,
     "problems.md": problems.build_problems,
     "impairments.md": impairments.build_impairments,
-    "labels.md": build_labels,
+    "labels.md": labels.build_labels,
     "conditions.md": conditions.build_conditions,
     "helm-values.md": values.build_values,
     "life-cycle.md": life_cycle.build_life_cycle,
