@@ -88,14 +88,23 @@ def examine(path: Path, directory: Path) -> Examined:
         answers = {
             "zone": (zone.findtext("ID"), str(expected.zone_id)),
             "users": (str(len(users.findall("USER"))), str(expected.users)),
-            "entry": (str(status.get("applied")), str(expected.header.index)),
         }
         for what, (reported, stored) in answers.items():
             if reported != stored:
                 raise BackupUnusable(
                     f"a server with the backup has {what} {reported}, not {stored}"
                 )
+        _check_applied(status.get("applied"), expected.header.index)
     return expected
+
+
+def _check_applied(applied: int | None, index: int) -> None:
+    """Raise ``BackupUnusable`` unless the server has applied the backup's last entry, ``index``.
+
+    It may be further: it raises an older backup's zone level, and resumes data migrations.
+    """
+    if applied is None or applied < index:
+        raise BackupUnusable(f"a server with the backup has entry {applied}, not {index}")
 
 
 def _restore(path: Path, home: Path) -> Examined:
