@@ -35,7 +35,7 @@ def _report(run: Run) -> str:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m proof.endurance", description=__doc__)
     parser.add_argument(
-        "--minutes", type=int, default=90, help="default: 90; any run takes at least about ten"
+        "--minutes", type=int, default=90, help="default: 90; any run takes at least ten"
     )
     parser.add_argument("--seed", type=int, default=1, help="of faults and tenants")
     parser.add_argument("--keep", action="store_true", help="keep the files of a run that passes")

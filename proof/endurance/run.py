@@ -47,6 +47,9 @@ _STEADY_FAULTS = (
 _TENANTS = 3
 _ROUND_SECONDS = 30.0
 _ROUNDS_PER_BACKUP = 4
+_WARM_UP_ROUNDS_MIN = 6
+"""By then each server has led, and has vacuumed its restored database."""
+
 _MISSED_SAMPLES_MAX = 3
 """An election may spoil a sample. So many in a row fail the run."""
 
@@ -161,8 +164,7 @@ class Run:
 
     async def _endure(self, nemesis: Nemesis, sampler: sampling.Sampler) -> None:
         """Run the rounds. The steady phase gets its full length even if it begins late."""
-        # Each server leads once before the first sample counts, and so loads a leader's code.
-        while self._elapsed() < self._seconds / 3 or self._rounds < len(NAMES):
+        while self._elapsed() < self._seconds / 3 or self._rounds < _WARM_UP_ROUNDS_MIN:
             await self._round(nemesis, sampler)
         if ledger.judge(self._records.history, self._administrator.restored):
             raise BenchmarkError("the history is already wrong")

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import time
-import xmlrpc.client
 from collections.abc import Awaitable, Callable
 from itertools import count, cycle
 from pathlib import Path
-from statistics import fmean
 from typing import Any
 
 from lab.processes import BenchmarkError, resident_bytes
@@ -17,15 +15,15 @@ from proof.chaos.clients import Caller
 from proof.endurance.kinds import Item, Vms
 from proof.endurance.tenants import PASSWORD
 from proof.endurance.trends import Cost, Process, Sample
+from proof.endurance.zone import NAMES
 from proof.linearizability import Outcome
 
 USER = "sampler"
 
-_CALLS = 60
+_BATCHES = 20
 _VM_LIVES = 6
 _POLL_SECONDS = 0.05
 _POLLS_MAX = 600
-_REFERENCE = xmlrpc.client.dumps(([{"id": number} for number in range(100)],))
 
 
 def _cpu_seconds(pid: int) -> float:
@@ -33,11 +31,8 @@ def _cpu_seconds(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)  # as clock_getcpuclockid(3) on Linux
 
 
-def _reference_seconds() -> float:
-    """Run a fixed computation that resembles a server's work, and return its CPU time."""
-    began = time.thread_time()
-    xmlrpc.client.loads(_REFERENCE)
-    return time.thread_time() - began
+def _lower_quartile(values: list[float]) -> float:
+    return sorted(values)[len(values) // 4]
 
 
 class Sampler:
@@ -49,21 +44,21 @@ class Sampler:
         self._endpoints = cycle(caller.endpoints)
         self._vms = Vms(USER)
         self._serials = count()
-        self._references: list[float] = []
 
     async def sample(self) -> Sample:
         """Measure a healthy zone whose tenants are paused. Raise BenchmarkError if a call fails."""
         if not await self._settled_vms():
             await self._call(*self._vms.creation("lasting"))
         vm = await self._keep_oldest_vm()
-        costs = {
-            "a read": await self._cost(lambda: self._call("vm.info", vm), _CALLS),
-            "a list": await self._cost(lambda: self._call(*self._vms.listing()), _CALLS),
-            "a write": await self._cost(
-                lambda: self._call("vm.update", vm, f"SERIAL = {next(self._serials)}", 1), _CALLS
-            ),
-            "a VM's life": await self._cost(self._run_and_terminate_vm, _VM_LIVES),
-        }
+        read = await self._cost(lambda: self._call("vm.info", vm))
+        listing = await self._cost(lambda: self._call(*self._vms.listing()))
+        write = await self._cost(
+            lambda: self._call("vm.update", vm, f"SERIAL = {next(self._serials)}", 1)
+        )
+        life = await self._cost(self._run_and_terminate_vm, batches=_VM_LIVES, size=1)
+        # The client polls a slower VM more often, so its own time for that would hide growth.
+        life = Cost(life.call_seconds, write.reference_seconds)
+        costs = {"a read": read, "a list": listing, "a write": write, "a VM's life": life}
         return Sample({name: await self._process(name) for name in self._zone.names}, costs)
 
     async def _process(self, name: str) -> Process:
@@ -72,14 +67,29 @@ class Sampler:
             raise BenchmarkError(f"{name} does not answer")
         return Process(pid, resident_bytes(pid) / 2**20, _descriptors(pid), status["log_base"])
 
-    async def _cost(self, work: Callable[[], Awaitable[object]], times: int) -> Cost:
-        """Repeat ``work``, and return its mean CPU time, with that of the reference meanwhile."""
+    async def _cost(
+        self,
+        work: Callable[[], Awaitable[object]],
+        *,
+        batches: int = _BATCHES,
+        size: int = len(NAMES),
+    ) -> Cost:
+        """Return the CPU time that the servers and this thread need for one run of ``work``.
+
+        By default, a batch calls each server once. The lower quartile of the batches counts, since
+        background tasks and other processes only ever add time.
+        """
         pids = self._zone.processes().values()
-        self._references.clear()
-        before = sum(map(_cpu_seconds, pids))
-        for _ in range(times):
-            await work()
-        return Cost((sum(map(_cpu_seconds, pids)) - before) / times, fmean(self._references))
+        of_servers = []
+        of_client = []
+        for _ in range(batches):
+            servers_before = sum(map(_cpu_seconds, pids))
+            client_before = time.thread_time()
+            for _ in range(size):
+                await work()
+            of_servers.append(sum(map(_cpu_seconds, pids)) - servers_before)
+            of_client.append(time.thread_time() - client_before)
+        return Cost(_lower_quartile(of_servers) / size, _lower_quartile(of_client) / size)
 
     async def _run_and_terminate_vm(self) -> None:
         await self._call(*self._vms.creation("brief"))
@@ -103,17 +113,12 @@ class Sampler:
         raise BenchmarkError(f"a VM is stuck: {vms}")
 
     async def _call(self, method: str, *arguments: object) -> Any:
-        """Call the next server, time the reference, and return the result of the call.
-
-        Raises:
-            BenchmarkError: the call has failed.
-        """
+        """Call the next server, and return the result. Raise BenchmarkError on failure."""
         answer = await self._caller.call_as(
             f"{USER}:{PASSWORD}", next(self._endpoints), f"one.{method}", *arguments
         )
         if answer.outcome is not Outcome.OK:
             raise BenchmarkError(f"one.{method}: {answer.text}")
-        self._references.append(_reference_seconds())
         return answer.value
 
 

@@ -10,7 +10,9 @@ from dataclasses import dataclass
 from statistics import median
 
 SAMPLES_MIN = 9
-MEMORY_GROWTH_MIB = 8.0
+MEMORY_GROWTH_MIB = 12.0
+"""A heap swings by about this much between compactions of the log, and keeps its peak."""
+
 DESCRIPTOR_GROWTH = 4
 COST_FACTOR = 1.25
 
@@ -27,9 +29,10 @@ class Process:
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """The CPU time of all servers for a call, and that of a fixed computation beside it.
+    """The CPU time of all servers for a call, and as a reference that of its client.
 
-    A busy or throttled machine slows both, so only their ratio is judged.
+    A busy or throttled machine slows both, so only their ratio is judged. A computation would be
+    a worse reference: it does not sleep, and so suffers less from cold caches.
     """
 
     call_seconds: float
