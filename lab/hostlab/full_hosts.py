@@ -45,8 +45,12 @@ SAN_BYTES = 4 << 30
 
 _IMAGE_SOURCE = SOURCE / "machine-image"
 _BLOCK = re.compile(r"^```sh\n(.*?)^```|^\n((?: {4}[^\n]*\n)+)", re.MULTILINE | re.DOTALL)
-# QEMU 10 asks whether a block device is zoned. Debian 13's profile refuses, and QEMU continues.
-_HARMLESS = re.compile(r'name="/sys/devices/\S+/queue/zoned" .* denied_mask="r"')
+# QEMU continues after two refused reads. QEMU 10 asks whether a block device is zoned. And it
+# reopens a finished copy of a disk, which libvirt has dropped from the profile when the first of
+# several copies ended; writes through the open descriptor were still allowed.
+_HARMLESS = re.compile(
+    r'name="(/sys/devices/\S+/queue/zoned|\S+\.part-captured)" .* denied_mask="r"'
+)
 # Hosts reach no mirror, so a page may ask only for packages that the image has.
 _APT = 'apt() { [ "$1" = install ] && shift && dpkg-query --status "$@" >/dev/null; }\n'
 

@@ -292,6 +292,8 @@ def _without_kvm(cloud: Cloud) -> Iterator[None]:
     def use(driver: str) -> None:
         for host in cloud.lab.hosts:
             cloud.call("host.update", cloud.host_id(host), f"VM_MAD = {driver}", 1)
+        # The CPUs that a host offers change with its next report.
+        settle(lambda: {host.findtext("*/HYPERVISOR") for host in cloud.pool("host")} - {driver})
 
     use("qemu")
     try:
