@@ -523,7 +523,8 @@ def _checked_size(call: Call, facts: TrackedReader) -> int:
     Rows that a slave zone copies are exempt, because they have passed the master's limits.
     """
     size = sum([characters(statement.parameters) for statement in call.changes])
-    if size > CHANGE_MAX and not call.replicates and size > (limit := change_limit(facts.sizes())):
+    may_be_too_large = size > CHANGE_MAX and not call.replicates
+    if may_be_too_large and size > (limit := change_limit(facts.sizes(), call.changes)):
         raise internal_error(
             f"Nothing was changed: a change has {limit >> 20} MiB at most. Replace the"
             " object's template with a shorter one"

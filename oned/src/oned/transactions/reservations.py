@@ -14,12 +14,14 @@ from typing import Self
 
 from oned.errors import Busy
 from oned.model.access.callers import Caller
+from oned.model.tables.entry import Statement
 from oned.model.tables.rows import Key
+from oned.model.tables.table import BY_KEY, Table
 from oned.template.compat import ceiling
 from oned.transactions.budget import Budget
 from oned.transactions.row_locks import NO_TICKET, Pending
 from oned.transactions.shares import Payer
-from oned.transactions.throttle import Throttle
+from oned.transactions.throttle import Throttle, characters
 
 CHANGE_MAX = 2 * 2**20
 """Maximum characters of one change: a full-size template plus the rest of its object.
@@ -43,16 +45,22 @@ IN_FLIGHT = CHANGE_MAX
 """Maximum characters of large changes in flight, which servers write in one batch."""
 
 
-def change_limit(stored: Iterable[int]) -> int:
+def change_limit(stored: Iterable[int], statements: Iterable[Statement] = ()) -> int:
     """Return the most characters that a call may write.
 
-    ``stored`` has the sizes of the values it read.
+    ``stored`` has the sizes of the values it read. The rows of history among its ``statements``
+    come on top of the limit.
 
     The limit is ``CHANGE_MAX``, unless one of those values is larger. Such a value can no longer be
     created, but must stay writable, so the limit then grows, up to ``OVERSIZED_CHANGE_MAX``.
     """
     room = sum(ceiling(size, CHANGE_MAX) for size in stored if size > CHANGE_MAX)
-    return min(room, OVERSIZED_CHANGE_MAX) or CHANGE_MAX
+    history = sum(
+        characters(statement.parameters)
+        for statement in statements
+        if isinstance(table := BY_KEY.get(statement.sql), Table) and table.is_history
+    )
+    return min((room or CHANGE_MAX) + history, OVERSIZED_CHANGE_MAX)
 
 
 class WriteBudget:

@@ -194,6 +194,8 @@ class Table(Layout, Generic[R]):
         indexes: further columns for ``find``.
         unique: the columns of each unique constraint, by its name.
         has_counter: ``Draft.new_id`` allocates ids for it, starting at 1.
+        is_history: its rows copy parts of objects that the same change writes. They do not count
+            towards the change's size limit, so that they cannot make a call fail.
     """
 
     def __init__(
@@ -207,6 +209,7 @@ class Table(Layout, Generic[R]):
         indexes: tuple[Names, ...] = (),
         unique: Mapping[str, Names] | None = None,
         has_counter: bool = False,
+        is_history: bool = False,
     ) -> None:
         """Declare a table whose columns are the fields of the named tuple ``row``.
 
@@ -222,6 +225,7 @@ class Table(Layout, Generic[R]):
         self.row = row
         self.indexes = indexes
         self.has_counter = has_counter
+        self.is_history = is_history
         self.unique = unique or {}
         self._make: Callable[[Sequence[Value]], R] = cast("Any", row)._make
         self._finders = {frozenset(by): (by, self._finder(by)) for by in ((), *prefixes)}

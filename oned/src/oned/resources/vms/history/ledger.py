@@ -71,6 +71,7 @@ LEDGER = Table(
     level=Level.OPERATIONS,
     indexes=(("scale", "stime"), ("uid", "scale", "stime")),
     shared=False,
+    is_history=True,
 )
 
 
