@@ -36,7 +36,7 @@ async def objects(one):
     await one("host.allocate", "node", "dummy", "dummy", -1)
     await one("vn.allocate", "NAME=n VN_MAD=fw AR=[TYPE=IP4, IP=10.0.0.1, SIZE=9]", -1)
     text = "NAME=a CPU=1 MEMORY=64 DISK=[TYPE=fs, SIZE=1] NIC=[NETWORK_ID=0]"
-    text += " SCHED_ACTION=[ACTION=reboot, TIME=+90000]"
+    text += " SCHED_ACTION=[ACTION=reboot, TIME=+90000] CONTEXT=[NETWORK=YES]"
     await one("template.allocate", text)
     await one("vm.allocate", text, True)
     await one("datastore.allocate", "NAME=vault TYPE=BACKUP_DS DS_MAD=dummy", -1)

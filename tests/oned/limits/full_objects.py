@@ -128,6 +128,7 @@ def virtual_machines(zone):
         ("save", "saved"),
         ("savetemplate", "whole"),
         *[(it,) for it in ("firewall", "log", "monitoring", "operations", "orders")],
+        ("outcome", "one.vm.action", -1),
     ):
         zone.admin(f"vm.{method}", vm, *arguments)
         zone.running(vm)

@@ -61,6 +61,11 @@ def _scan(self, sql, parameters=(), original=Reading.scan):
         yield row
 
 
+def _report(work, where):
+    """Print a line in one write, since the server logs to the same file from another thread."""
+    os.write(1, f"\n{json.dumps([work, where])}\n".encode())
+
+
 def _counted_turn(handle, original=asyncio.Handle._run):
     global _other  # noqa: PLW0603
     if os.access("unmetered", os.F_OK):
@@ -78,7 +83,7 @@ def _counted_turn(handle, original=asyncio.Handle._run):
         where = [
             f"{Path(it.code.co_filename).stem}.{it.code.co_name}*{it.callcount}" for it in slowest
         ]
-        print(json.dumps([work, " ".join(where)]), flush=True)
+        _report(work, " ".join(where))
 
 
 def _timed_turn(handle, original=asyncio.Handle._run):
@@ -86,7 +91,7 @@ def _timed_turn(handle, original=asyncio.Handle._run):
     original(handle)
     work = (time.thread_time() - started) * 1000 * MILLISECOND
     if work >= PRINTED_MIN:
-        print(json.dumps([int(work), ""]), flush=True)
+        _report(int(work), "")
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from enum import IntFlag
+from functools import lru_cache
 
 from oned.model.access.permissions import Right
 
@@ -71,8 +72,7 @@ class Rule:
     oid: int = -1
 
     def __str__(self) -> str:
-        types = "+".join(str(t.name) for t in _RULE_TYPES if self.resource & t)
-        rights = "+".join(str(r.name) for r in Right if self.rights & r)
+        types, rights = _names(int(self.resource) & ~ID, self.rights)
         return (
             f"{_selector(self.user, GROUP | INDIVIDUAL | ALL)} "
             f"{types}/{_selector(self.resource, KINDS)} {rights} "
@@ -124,6 +124,15 @@ class Rule:
             case ObjectType.CLUSTER if objects == CLUSTER | oid:
                 return True
         return bool(self.resource & kind) and objects == INDIVIDUAL | oid
+
+
+@lru_cache(maxsize=256)
+def _names(types: int, rights: int) -> tuple[str, str]:
+    """Return the names of the object types and of the rights in two masks, each joined by "+"."""
+    return (
+        "+".join(str(kind.name) for kind in _RULE_TYPES if types & kind),
+        "+".join(str(right.name) for right in Right if rights & right),
+    )
 
 
 def _selector(number: int, kinds: int) -> str:

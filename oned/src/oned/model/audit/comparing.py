@@ -108,6 +108,16 @@ def compare(
     subjects = []
     changes = []
     omitted = 0
+    account_names: dict[Account, str] = {}
+
+    def name_of(account: Account) -> str:
+        """Return an account's name. It is read once, since thousands of ACL rules may name it."""
+        if account not in account_names:
+            old, new = rows.get(account) or (stored(types[account.type].table, (account.id,)), None)
+            latest = new or old
+            account_names[account] = latest[1] if latest else ""
+        return account_names[account]
+
     for position, identity in enumerate({**named, **rows, **side_facts}):
         name, oid = identity
         declared = types[name]
@@ -126,7 +136,7 @@ def compare(
             except _DAMAGE:
                 change.changed = ["unreadable"]
             if identity in side_facts:
-                _add_differences(change, side_facts[identity], rows, stored)
+                _add_differences(change, side_facts[identity], name_of)
         if position >= OBJECTS_MAX and not change.values:
             omitted += 1
             continue
@@ -223,7 +233,7 @@ def _merged(parts: Iterable[Facts]) -> Facts:
 
 
 def _add_differences(
-    change: Change, pairs: list[tuple[Facts, Facts]], rows: _Rows, stored: Stored
+    change: Change, pairs: list[tuple[Facts, Facts]], name_of: Callable[[Account], str]
 ) -> None:
     """Add the facts that differ to ``change``. ``pairs`` has the old and new facts of each row."""
 
@@ -233,11 +243,9 @@ def _add_differences(
             return None
         if not isinstance(value, Account):
             return value.value if isinstance(value, Label) else value
-        before, after = rows.get(value) or (stored(_types()[value.type].table, (value.id,)), None)
-        row = after or before
-        return {"type": value.type, "id": value.id, "name": row[1] if row else ""}
+        return {"type": value.type, "id": value.id, "name": name_of(value)}
 
-    old_facts, new_facts = map(_merged, zip(*pairs, strict=True))
+    old_facts, new_facts = pairs[0] if len(pairs) == 1 else map(_merged, zip(*pairs, strict=True))
     essential = set(change.changed)
     labels = 0
     for name in new_facts | old_facts:
@@ -245,21 +253,28 @@ def _add_differences(
         new = new_facts.get(name)
         if old == new or (name == "name" and change.event):
             continue
-        sides = {side: value for side, value in (("old", old), ("new", new)) if value is not None}
+        sides = {} if old is None else {"old": old}
+        if new is not None:
+            sides["new"] = new
         types = set(map(type, sides.values()))
         labels += types == {Label}
         if set in types:
             difference = _set_difference(old or set(), new or set(), shown)
+        elif types == {str}:
+            difference = sides
         elif types <= {Label, Secret} and (Secret in types or labels > ATTRIBUTES_MAX):
             difference = {}
             change.changed.append(name)
-            if any(isinstance(value, Secret) and value.is_essential for value in (old, new)):
+            if Secret in types and any(
+                isinstance(value, Secret) and value.is_essential for value in (old, new)
+            ):
                 essential.add(name)
         else:
             difference = {side: shown(value) for side, value in sides.items()}
         if difference:
             change.values[name] = difference
-    _limit_names(change, essential)
+    if change.changed:
+        _limit_names(change, essential)
 
 
 def _set_difference(old: set[Any], new: set[Any], shown: Callable[[Any], object]) -> Facts:

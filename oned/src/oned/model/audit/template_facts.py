@@ -106,7 +106,7 @@ def _fact(path: str, texts: list[str], may_be_right: bool) -> object:
         (len(joined) > LABEL_MAX and not may_be_right)
         or _SECRET_NAME.search(path)
         or _SECRET_TEXT.search(joined)
-        or any(_ENCODED.search(text) and not _USUAL_DN.match(text) for text in texts)
+        or not all(map(_USUAL_DN.match, filter(_ENCODED.search, texts)))
     ):
         return Secret(value, is_essential=may_be_right)
     return value if may_be_right else Label(value)

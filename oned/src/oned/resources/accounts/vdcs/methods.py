@@ -64,6 +64,7 @@ RESOURCE: Resource[Vdc] = Resource(
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,
     cascade=_cascade,
+    long_verbs=("delete",),
     quota=at_most(512 * 1024),
 )
 
