@@ -115,7 +115,7 @@ def compare(
         if account not in account_names:
             old, new = rows.get(account) or (stored(types[account.type].table, (account.id,)), None)
             latest = new or old
-            account_names[account] = latest[1] if latest else ""
+            account_names[account] = str(latest[1]) if latest else ""
         return account_names[account]
 
     for position, identity in enumerate({**named, **rows, **side_facts}):
