@@ -101,7 +101,7 @@ class _Expectation:
             self.maybe_deleted.add(call.argument)
 
     def compare(self, facts: Sequence[str]) -> list[str]:
-        """Describe how a list differs from the expectation, and expect its facts from now on."""
+        """Return how ``facts`` differ from the expected ones, and expect them from now on."""
         listed = set(facts)
         gone = self.required - listed
         deleted = self.maybe_deleted - listed

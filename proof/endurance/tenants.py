@@ -72,7 +72,7 @@ class Tenant:
         self._next_login = 0.0
 
     async def work(self) -> None:
-        """Take turns until cancelled."""
+        """Change and list this tenant's objects until cancelled, and record the calls."""
         for kind in cycle(self._kinds):
             began = time.monotonic()
             async with self.lock:

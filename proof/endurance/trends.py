@@ -10,9 +10,7 @@ from dataclasses import dataclass
 from statistics import median
 
 SAMPLES_MIN = 9
-MEMORY_GROWTH_MIB = 12.0
-"""A heap swings by about this much between compactions of the log, and keeps its peak."""
-
+MEMORY_GROWTH_MIB = 8.0
 DESCRIPTOR_GROWTH = 4
 COST_FACTOR = 1.25
 

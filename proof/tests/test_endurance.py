@@ -98,7 +98,7 @@ def hour(**growth: float) -> list[Sample]:
 @pytest.mark.parametrize(
     ("growth", "violation"),
     [
-        ({"memory": 19}, "memory of one in MiB grew"),
+        ({"memory": 13}, "memory of one in MiB grew"),
         ({"descriptors": 8}, "descriptors of one grew"),
         ({"call": 1}, "relative cost of a read grew"),
         ({"reference": -0.5}, "relative cost of a read grew"),
