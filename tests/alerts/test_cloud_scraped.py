@@ -95,9 +95,16 @@ def test_every_metric_arrives_with_what_the_api_says(prometheus, zone):
         'opennebula_datastore_images{one_datastore_id="100", one_datastore_type="IMAGE"}': 1,
         'opennebula_vm_disk_size_bytes{one_vm_id="0", disk_id="0"}': 300 * MB,
         'opennebula_vm_host_id{one_vm_id="1"}': -1,
-        'opennebula_libvirt_memory_rss_bytes{domain="one-0", one_host_id="0"}': 128 * MB,
     }
     assert {it: values(prometheus, it) for it in expected} == {k: [v] for k, v in expected.items()}
+    # The usage of a simulated VM varies.
+    (resident,) = values(
+        prometheus, 'opennebula_libvirt_memory_rss_bytes{domain="one-0", one_host_id="0"}'
+    )
+    wait_until(
+        lambda: resident in [each.MEMORY * 1024 for each in zone.one.vm.monitoring(0).MONITORING],
+        "the API lists the scraped sample",
+    )
 
 
 def test_the_series_of_a_terminated_vm_end(prometheus, zone):
