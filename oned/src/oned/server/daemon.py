@@ -223,6 +223,11 @@ async def _run_server(
         _log.info("serving", port=config.port)
         async with Supervisor() as tasks:
             tasks.spawn("readiness", _notify_ready(parts.node))
+            tasks.repeat(
+                "memory",
+                lambda: allocator.release_unused_memory(is_leader=parts.node.leads()),
+                allocator.RELEASE_SECONDS,
+            )
             return await _until_stopped(parts, stop_events)
     finally:
         parts.archiver.note_leadership()
