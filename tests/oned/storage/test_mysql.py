@@ -173,13 +173,14 @@ def test_names_are_told_apart_by_their_bytes(schema):
     store = found(schema.open())
     names = ("a", "A", "a ", " a", "a\0", "ä", "a\u0308", "ß", "ss", "😀", "😁", "a" * 127 + "😀")
     write(store, *((INSERT, name, "x") for name in names))
+    assert_equal(store, schema)
     assert {row[0] for row in schema.rows("system_attributes")} >= set(names)
     for long in ("x" * 2**20, "'" * 2**21, "😀" * 2**21):  # as long as a change may be
         write(store, ("UPDATE system_attributes SET body = ? WHERE name = ?", long, "A"))
         assert_equal(store, schema)
     write(store, ("DELETE FROM system_attributes WHERE name = ?", "a"))
-    assert {row[0] for row in schema.rows("system_attributes")} >= set(names) - {"a"}
     assert_equal(store, schema)
+    assert {row[0] for row in schema.rows("system_attributes")} >= set(names) - {"a"}
     store.close()
 
 
