@@ -67,6 +67,11 @@ class NamedZone:
             places = f'ENDPOINT="{self.url(host)}", ENDPOINT_PEER="{host}:{self.peer_port}"'
             self.client(0).call("one.zone.addserver", 0, f"SERVER=[NAME=s{number}, {places}]")
             self.wait(lambda number=number: self._votes(number), "a voter")
+        self.wait(lambda: all(map(self._knows_all_names, self.machines)), "resolving all names")
+
+    def _knows_all_names(self, machine: Machine) -> bool:
+        file = machine.var / "server-addresses.json"
+        return file.exists() and json.loads(file.read_text()).keys() >= self.records().keys()
 
     def _votes(self, number: int) -> bool:
         status = self.status(number)

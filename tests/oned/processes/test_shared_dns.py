@@ -1,5 +1,6 @@
 """Without DNS, servers and commands still reach the servers that they know."""
 
+import select
 import socket
 from contextlib import suppress
 
@@ -59,6 +60,7 @@ def test_stranger_at_the_leaders_former_address_gets_no_session_and_dns_wins(zon
             zone.write_through(1)
         zone.onezone(1, "show", "0")
 
+        zone.wait(lambda: select.select([stranger], [], [], 0)[0], "the next probe of the port")
         stranger.setblocking(False)
         received = set()
         with suppress(BlockingIOError):
