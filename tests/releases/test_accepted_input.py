@@ -71,6 +71,21 @@ EXCEPTIONS = {
         ".*",
     ),
     "In oned.conf, a bad value": ("oned.conf", "CONSOLE.*|ONEGATE_PORT|STANDBY.*", ".*"),
+    "In oned.conf, a second": (
+        "oned.conf",
+        "DB|DEFAULT_UMASK|ENABLE_OTHER_PERMISSIONS",
+        "repeated",
+    ),
+    "The same mistakes in `MIN_PASSWORD_LENGTH`": (
+        "oned.conf",
+        "MIN_PASSWORD_LENGTH|OIDC/REQUIRED_CLAIM",
+        ".*",
+    ),
+    "A mistake in a [setting that decides what is kept]": (
+        "oned.conf",
+        r"(AUDIT|RETENTION|HOOK_LOG_CONF)(/\w+)?|RAFT/LOG_RETENTION|\w+_EXPIRATION_TIME",
+        ".*",
+    ),
     "XML with attributes": ("document.allocate", "<T>.*", "written"),
 }
 """By the start of its row in the manual: patterns for the call, the attribute and the form."""
