@@ -95,6 +95,9 @@ class Lan:
         station = Station(self.stack)
         station.plug(self.host.pid, tap, mac(numbers[0]), *(f"{self.ip(it)}/24" for it in numbers))
         station.compute_checksums()
+        # By default, the kernel drops a first packet if its neighbour is silent for three seconds.
+        probes = f"dev eth0 mcast_probes {PATIENCE[True]}"
+        station.ip(*(f"ntable change name {it}_cache {probes}" for it in ("arp", "ndisc")))
         self.attach(tap, segment)
         station.ip("link show eth0")  # The kernel then notices the carrier at once.
         return station
