@@ -22,6 +22,7 @@ from pathlib import Path
 import pytest
 
 from lab import history
+from oned.config import parse_config
 from oned.model.accounts import preferences, quotas
 from oned.resources.datastores import attributes as datastores
 from oned.resources.hooks import attributes as hooks
@@ -406,6 +407,19 @@ def test_an_oned_conf_that_passed_the_check_still_does(sources):
         if any(then) and not now and not is_listed("oned.conf", case)
     ]
     assert not broken, "\n".join(broken)
+
+
+@pytest.mark.parametrize("number", [1, 12, 30])
+def test_guarded_settings_still_take_valid_values(number):
+    """``EXCEPTIONS`` would excuse any refusal of these."""
+    text = f"""
+        MIN_PASSWORD_LENGTH={number} SESSION_EXPIRATION_TIME={number}
+        HOST_MONITORING_EXPIRATION_TIME={number} VM_MONITORING_EXPIRATION_TIME={number}
+        RETENTION=[DONE_VM_DAYS={number}, HISTORY_DAYS={number}, ACCOUNTING_DAYS={number}]
+        RAFT=[LOG_RETENTION={number}] HOOK_LOG_CONF=[LOG_RETENTION={number}]
+        AUDIT=[ENABLED=YES, DAYS={number}, SIZE_MB={number}] OIDC=[REQUIRED_CLAIM="level={number}"]
+    """
+    assert not parse_config(text).hazards
 
 
 def test_the_manual_lists_each_exception():
