@@ -230,6 +230,23 @@ def scale_operator(replicas: int) -> None:
         )
 
 
+def node_of_only_operator() -> str:
+    """Scale the operator to one pod, wait until that holds the Lease, and return its node.
+
+    Each `helm upgrade` of an earlier test has restored the chart's two replicas.
+    """
+
+    def is_alone() -> bool:
+        lease = kubectl_json("-n", OPERATOR_NAMESPACE, "get", "lease", "onezone-operator")
+        holder = (lease["spec"].get("holderIdentity") or "").partition("_")[0]
+        return [name for _, _, name in operator_pods()] == [holder]
+
+    scale_operator(1)
+    wait_until("the only operator holds the Lease", is_alone, timeouts.OPERATOR_READY)
+    ((_, node, _),) = operator_pods()
+    return node
+
+
 def make_namespace(name: str = "") -> str:
     """A namespace with a name of its own, that holds its pods to the restricted standard."""
     name = name or f"e2e-{uuid.uuid4().hex[:8]}"

@@ -58,7 +58,7 @@ def lose_node(zone, *, is_deleted):
 
     The only operator's node is spared: Kubernetes takes five minutes to move that pod.
     """
-    ((_, spared, _),) = kube.operator_pods()
+    spared = kube.node_of_only_operator()
     server = next(pod for pod in (zone.leader(), *zone.pods()) if zone.node_of(pod) != spared)
     node = zone.node_of(server)
     kube.step(f"killing {node}, the node of {server}")

@@ -108,7 +108,7 @@ def test_link_down(measure):
 
 
 def test_link_down_with_operator_and_dns(measure):
-    ((_, node, _),) = kube.operator_pods()
+    node = kube.node_of_only_operator()
     with leader_faults.dns_pod_on(node):
         measure(leader_faults.unplugged, node)
 

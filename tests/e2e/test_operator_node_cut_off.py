@@ -23,7 +23,7 @@ def unrenewed_seconds() -> float:
 
 
 def test_a_change_of_the_spec_is_heard_of(nodes: None, zone: onezones.Zone) -> None:
-    ((_, node, _),) = kube.operator_pods()
+    node = kube.node_of_only_operator()
     kube.step(f"cutting off {node}, the node of the operator")
     kube.docker("network", "disconnect", "kind", node)
     try:
