@@ -32,7 +32,8 @@ def unplugged(zone: onezones.Zone, leader: str) -> Iterator[float]:
 
     The link goes down at the bridge's end, so the node keeps its addresses and routes.
     """
-    index = kube.docker("exec", zone.node_of(leader), "cat", "/sys/class/net/eth0/iflink")
+    # Docker gives the interface a new number each time that a test reconnects the node.
+    index = kube.docker("exec", zone.node_of(leader), "sh", "-c", "cat /sys/class/net/eth*/iflink")
     link = ("ip", "link", "set", socket.if_indextoname(int(index)))
     kube.run(*link, "down")
     try:
