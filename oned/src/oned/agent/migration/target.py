@@ -78,12 +78,17 @@ async def adopt(attempt: Attempt, work: Adopt) -> Result:
     store = storage.of(attempt, machine)
     await store.activate()
     if state := await _state(attempt, machine):
-        await network.after(attempt, machine.get("nics", ()))
-        if state == ARRIVED:
-            await attempt.check()
-            await system.resume_domain(machine["uuid"], state)
-            # The source has not resumed the guest, so it may have been paused for long.
-            await system.facet(CHECKPOINTS).set_clock(machine["uuid"])
+        try:
+            await network.after(attempt, machine.get("nics", ()))
+            if state == ARRIVED:
+                await attempt.check()
+                await system.resume_domain(machine["uuid"], state)
+                # The source has not resumed the guest, so it may have been paused for long.
+                await system.facet(CHECKPOINTS).set_clock(machine["uuid"])
+        except Failed:
+            # If the guest has crashed meanwhile, the VM arrives powered off.
+            if await machines.is_running(system, machine):
+                raise
     else:
         await adapt_checkpoint(attempt, store.path(CHECKPOINT), former, work["port"])
     await end_arrival(attempt, machine)
