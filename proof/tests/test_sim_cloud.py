@@ -79,6 +79,11 @@ def test_a_guest_restarts_if_its_host_reboots_at_any_moment_of_its_deployment() 
     assert "0 violations" in python("-m", "proof.sim.cloud.sweep", "create/host-fenced")
 
 
+def test_a_live_migration_ends_if_the_guest_crashes_at_any_moment() -> None:
+    series = "live-migrate:lvm/guest-crashes"
+    assert " 0 violations" in python("-m", "proof.sim.cloud.sweep", series, "--jobs", "1")
+
+
 def test_a_resize_holds_if_the_guest_stops_at_any_moment() -> None:
     assert "0 violations" in python("-m", "proof.sim.cloud.sweep", "resize-up/guest-crashes")
 
