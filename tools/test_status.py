@@ -113,7 +113,7 @@ class Record:
         results = self.read(names)
         due = self.due(names)
         rows: list[tuple[str, ...]] = [(*Result._fields[:-1], "due")]
-        rows += [(*result[:-1], due.get(result.part, "")) for result in results]
+        rows += [(*result[:-1], due.get(result.part, "no")) for result in results]
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
         due_results = [result for result in results if result.part in due]
@@ -135,7 +135,7 @@ def _total(results: Sequence[Result]) -> str:
     minutes = sum(float(result.minutes or 0) - float(result.overlap or 0) for result in results)
     text = f"{len(results)} parts, {minutes:.0f} minutes ({minutes / 60:.1f} hours) of wall time"
     if untimed := [result.part for result in results if not result.minutes]:
-        text += f", without {', '.join(untimed)}"
+        text += f"; not yet timed: {', '.join(untimed)}"
     return text
 
 

@@ -62,6 +62,13 @@ def test_the_site_shows_what_github_shows_and_needs_no_other_host(tmp_path: Path
     assert "replicas: 3" in lxml.html.parse(site / "examples/zone.yaml.html").xpath("string(//pre)")
 
 
+def test_the_search_index_has_the_words_of_an_alert(tmp_path: Path):
+    words = {"VMsStranded": "VMs Stranded", "FloatingIPInDoubt": "Floating IP In Doubt"}
+    site = build(tmp_path, {f"docs/guide/{name}.md": f"# OneZone{name}\n" for name in words})
+    for name, title in words.items():
+        assert f"{title} (OneZone{name})" in (site / "search.json").read_text()
+
+
 @pytest.mark.parametrize(
     "link", ["[a](gone.md)", "[a](examples/gone.yaml)", '<img src="gone.png">']
 )

@@ -94,6 +94,6 @@ def test_the_table_counts_overlapping_time_once(record):
     ran(record, "sweep", seconds=5400, overlap_seconds=3600, cpu_seconds=90, retries=1)
     _, seeds, sweep, _, _, total, due = record.table(NAMES).splitlines()
     assert seeds.split()[3:] == ["skipped", "0", "9", "60.0", "0.0", "skipped"]
-    assert sweep.split()[3:] == ["passed", "1", "0", "90.0", "60.0", "1.5"]
-    assert total == "total: 3 parts, 90 minutes (1.5 hours) of wall time, without faults"
+    assert sweep.split()[3:] == ["passed", "1", "0", "90.0", "60.0", "1.5", "no"]
+    assert total == "total: 3 parts, 90 minutes (1.5 hours) of wall time; not yet timed: faults"
     assert due.startswith("due: 2 parts, 60 minutes")

@@ -20,6 +20,9 @@ _CODE_OR_TARGET = re.compile(
     re.DOTALL,
 )
 """Matches code, which has no links, or the relative path of a link or an image."""
+_ALERT_TITLE = re.compile(r"\A# OneZone([A-Z]\w+)$", re.MULTILINE)
+_WORD_BREAK = re.compile(r"(?<=[a-z])(?=[A-Z])|\B(?=[A-Z][a-rt-z])")
+"""Matches between the words of a name. A plural such as ``VMs`` stays whole."""
 _NOT_SEARCHED = "---\nsearch: {exclude: true}\n---\n"
 
 
@@ -58,10 +61,15 @@ def _site_path(path: str) -> str:
     return path if path.endswith((".md", *_IMAGES)) else f"{path.rstrip('/')}.md"
 
 
+def _title_in_words(title: re.Match[str]) -> str:
+    """Return a runbook's title, preceded by its separate words so that a search finds them."""
+    return f"# {_WORD_BREAK.sub(' ', title[1])} (OneZone{title[1]})"
+
+
 def _as_markdown(source: Path, title: str) -> str:
     """Return a page's text, a list of links to a folder's entries, or a file as a code block."""
     if source.suffix == ".md":
-        return source.read_text()
+        return _ALERT_TITLE.sub(_title_in_words, source.read_text())
     if source.is_dir():
         names = sorted({entry.name for entry in source.glob("[!.]*")} - {"__pycache__"})
         body = "\n".join(f"- [`{name}`]({source.name}/{name})" for name in names)
