@@ -11,6 +11,8 @@ from lab.hostlab.processes import run
 
 USER, PASSWORD = "admin", "lab$ecret"
 _NUMBER, _FIRST_PORT = 9, 6230
+_MAC = "02:10:bc:00:00:01"
+"""By default a bridge uses a port's address, so it could change when a host is powered off."""
 _COMMANDS = """mc_setbmc 0x20
 mc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02
 mc_enable 0x20
@@ -36,6 +38,7 @@ def start(lab: Lab, host: Host) -> str:
             f'user 2 true "{USER}" "{PASSWORD}" admin 10 md5\n'
         )
         inside = ("nsenter", "--net", "-t", processes.pid_of(lab.switch.pid_file))
+        run(*inside, "ip", "link", "set", "lan", "address", _MAC)
         run(*inside, "ip", "address", "replace", f"{address}/24", "dev", "lan")
         files = ("-c", folder / "lan.conf", "-f", folder / "commands", "-s", folder)
         processes.start(pid_file, *inside, "ipmi_sim", "-n", *files)
