@@ -12,7 +12,7 @@ from lab.hostlab.processes import run
 USER, PASSWORD = "admin", "lab$ecret"
 _NUMBER, _FIRST_PORT = 9, 6230
 _MAC = "02:10:bc:00:00:01"
-"""By default a bridge uses a port's address, so it could change when a host is powered off."""
+"""The bridge's fixed address. Its default is a port's, which a host's power-off may remove."""
 _COMMANDS = """mc_setbmc 0x20
 mc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02
 mc_enable 0x20
