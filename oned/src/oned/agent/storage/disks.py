@@ -6,7 +6,7 @@ To *publish* a file is to write it under a temporary ``.part-`` name, sync it, a
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from contextlib import nullcontext, suppress
+from contextlib import AsyncExitStack, suppress
 from posixpath import split
 
 from oned.agent import files
@@ -69,7 +69,7 @@ async def publish(
             temporary = f"{path}{_PARTIAL}{attempt.unique_name()}"
             is_for_vm = "machine" in attempt.order["work"]
             file = Location(host=host, path=temporary)
-            async with progress.while_growing(attempt, file) if is_for_vm else nullcontext():
+            async with progress.while_growing(attempt, file) if is_for_vm else AsyncExitStack():
                 await attempt.interruptible(write(temporary))
             await attempt.interruptible(system.sync(temporary, host))
             await attempt.note(f"complete {path}", temporary)
