@@ -55,7 +55,7 @@ class CachedWorld(World):
         if self._reconciler is None:
             self._events.clear()
             self._texts.clear()
-            self._store = LaggingStore(WATCHED, ())
+            self._store = LaggingStore([*WATCHED, "Node"], ())
             self._store.arrive = self._arrive
             self.record()
             while self._arrive():
