@@ -258,15 +258,3 @@ def refusal(call: Call, risk: str, hosts: Sequence[Source]) -> Failure:
     """
     wait_for_answers(call)
     return action_error(f"{risk}. {describe_wait(hosts)}")
-
-
-def require_compared(call: Call, clusters: Collection[int], risk: str) -> None:
-    """Raise ``Failure`` if the open comparison awaits a hypervisor that may be in ``clusters``.
-
-    The message begins with ``risk``. Before it fails, a client's call waits for the comparison and
-    is run again.
-    """
-    if is_open(call.reader):
-        hosts = [host for host in awaited(call.reader) if host.may_run(clusters)]
-        if hosts:
-            raise refusal(call, risk, hosts)

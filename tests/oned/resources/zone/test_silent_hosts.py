@@ -60,6 +60,28 @@ def test_a_host_of_another_cluster_holds_no_network_back(zone):
     assert zone.where(zone.deploy(GUEST.format(1, 6001))) == ("RUNNING", "a")
 
 
+@pytest.mark.parametrize("datastore", [LOCAL, SHARED])
+def test_the_address_of_a_vm_on_silent_storage_is_not_leased_again(zone, datastore):
+    zone.call("datastore.update", 1, parse("BRIDGE_LIST=storage"), 1)
+    zone.call("cluster.addvnet", zone.call("cluster.allocate", "far"), 1)
+    zone.call("cluster.delvnet", 0, 1)
+    backup = zone.back_up()
+    later = zone.deploy("NIC=[NETWORK_ID=0] DISK=[TYPE=fs, SIZE=2]", datastore)
+    zone.do("vm.action", "undeploy", later)
+    zone.lose_database(backup)
+    silent = zone.mount if datastore == SHARED else "storage"
+    assert zone.compare(silent=[silent]) == {}
+    template = parse("CPU=1 MEMORY=64 NIC=[NETWORK_ID=0]")
+    with pytest.raises(Failure, match=f"--give-up {silent}"):
+        zone.call("vm.allocate", template, True)
+    zone.call("vn.reserve", 1, parse("NAME=elsewhere SIZE=1"))
+
+    assert zone.compare() == {later: "later"}
+    zone.call("vm.allocate", template, True)
+    zone.call("zone.reclaim", 0, later, False, "")
+    assert zone.kinds() == {}
+
+
 @pytest.mark.parametrize("datastore", [LOCAL, SHARED, CEPH])
 @pytest.mark.parametrize("evidence", ["records", "neither"])
 def test_only_a_vm_that_could_run_there_waits(zone, datastore, evidence):

@@ -20,7 +20,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.pools import markup, objects
 from oned.model.tables.levels import Level
-from oned.resources.networks import ranges, shared_leases
+from oned.resources.networks import ranges, restore_guard, shared_leases
 from oned.resources.networks.gateways import Gateways
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
@@ -48,7 +48,7 @@ def take(
         Failure: the address is malformed, no such address is free, a limit on leases or on the
             search is exceeded, or a restored zone still waits for the reports of its hosts.
     """
-    _require_known(draft, network)
+    restore_guard.require_known_leases(draft.call, network)
     if not draft.call.has(Level.OPERATIONS):
         _check_count(draft, network)  # they are all in the network's row
     if not any(each.has_slaac for each in network.ranges):  # these items are ignored then
@@ -62,12 +62,6 @@ def take(
     if lease is None:
         raise _no_lease(network, nic)
     return lease
-
-
-def _require_known(draft: Draft, network: Network) -> None:
-    """Refuse new leases after a restore, until the network's hosts have reported their VMs."""
-    risk = f"Unknown VMs may use the free addresses of virtual network {network.oid}"
-    comparison.require_compared(draft.call, network.clusters, risk)
 
 
 def _no_lease(network: Network, nic: Mapping[str, str]) -> Failure:
@@ -108,7 +102,7 @@ def reserve(
     Shared ranges are skipped. Refuses if the network would have too many leases, or if a restored
     zone still waits for the reports of its hosts.
     """
-    _require_known(draft, network)
+    restore_guard.require_known_leases(draft.call, network)
     _check_count(draft, network, size)
     search = _Search.of(draft, network)
     for address_range, window in windows:
