@@ -21,8 +21,8 @@ MUTANTS = (
         (
             Edit(
                 f"{OPERATIONS}.redeploy",
-                "return FAIL\n        return self._arrive",
-                "pass\n        return self._arrive",
+                "return FAIL\n        return self.arrive",
+                "pass\n        return self.arrive",
             ),
         ),
         runs="undeployed-failed-copy",

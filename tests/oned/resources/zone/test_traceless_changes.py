@@ -3,7 +3,7 @@
 import pytest
 
 from oned.model.calls.failures import Failure
-from tests.oned.resources.support.fencing_zone import LOCAL, A, B, parse
+from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, A, B, parse
 from tests.oned.resources.support.reclaiming_zone import ReclaimingZone
 from tests.oned.resources.support.storage_zone import ready
 
@@ -26,6 +26,22 @@ def test_a_waiting_vm_has_ended_if_a_later_one_has_its_address_or_image(zone, de
     assert zone.compare() == {waiting: "ended", later: "later"}
     with pytest.raises(Failure, match="has ended"):
         zone.call("vm.deploy", waiting, A, False, LOCAL, "")
+    zone.call("zone.reclaim", 0, later, False, "")
+    assert zone.kinds() == {}
+
+
+@pytest.mark.parametrize("is_starting", [False, True])
+def test_an_undeployed_vm_without_files_has_ended_if_a_later_one_has_its_address(zone, is_starting):
+    old = zone.deploy(NIC, CEPH)
+    zone.do("vm.action", "undeploy", old)
+    if is_starting:
+        zone.call("vm.deploy", old, A, False, CEPH, "")
+    backup = zone.back_up()
+    zone.run()
+    zone.do("vm.action", "terminate-hard", old)
+    later = zone.deploy(NIC)
+    zone.lose_database(backup)
+    assert zone.compare() == {old: "ended", later: "later"}
     zone.call("zone.reclaim", 0, later, False, "")
     assert zone.kinds() == {}
 
@@ -73,6 +89,65 @@ def test_stored_files_are_kept_although_their_record_is_of_the_first_step(
     assert zone.held() == set(zone.sent())
     zone.reclaim(vm)
     assert (zone.vm().lifecycle_state.name, zone.sent()) == (state, {})
+    zone.assert_manageable()
+
+
+@pytest.mark.parametrize(
+    ("action", "step", "has_guest", "has_stored_copy", "state"),
+    [
+        ("undeploy", "fetch", False, True, "UNDEPLOYED"),
+        ("undeploy", "fetch", False, False, "RUNNING"),
+        ("stop", "load", False, True, "STOPPED"),
+        ("stop", "load", False, False, "RUNNING"),
+        ("stop", "load", True, True, "RUNNING"),
+        ("stop", "load", True, False, "RUNNING"),
+    ],
+)
+def test_an_interrupted_resume_keeps_its_guest_and_the_last_copy_of_its_files(
+    zone, *, action, step, has_guest, has_stored_copy, state
+):
+    backup = zone.back_up()
+    vm = zone.deploy("DISK=[TYPE=fs, SIZE=2]")
+    zone.leave_traces()
+    (directory,), domains = zone.page("kvm-a").values()
+    zone.do("vm.action", action, vm)
+    zone.leave_traces()
+    stored = zone.page("kvm-b")["directories"]
+    zone.call("vm.deploy", vm, A, False, LOCAL, "")
+    if step == "load":
+        zone.answer("fetch@a")
+    zone.lose_database(backup)
+    (newest,) = (entry for page in zone.pages.values() for entry in page["directories"])
+    directory |= {"record": newest["record"], "is_incoming": True}
+    zone.pages = {
+        "kvm-a": {"directories": [directory], "domains": domains * has_guest},
+        "kvm-b": {"directories": stored * has_stored_copy, "domains": []},
+    }
+    zone.compare()
+    zone.reclaim(vm)
+    sent = []
+    while zone.sent():
+        sent.append(zone.answer(min(zone.sent()), running=state == "RUNNING"))
+    assert zone.vm().lifecycle_state.name == state
+    assert ("discard@a" in sent) == ("release@a" in sent) == (state != "RUNNING")
+    zone.assert_manageable()
+
+
+def test_a_guest_that_stopped_after_its_cold_migration_is_reclaimed_as_off(zone):
+    vm = zone.deploy("DISK=[TYPE=fs, SIZE=2]")
+    backup = zone.back_up()
+    zone.call("vm.migrate", vm, B, False, False, -1, 0)
+    while zone.where(vm) != ("BOOT_MIGRATE", "b"):
+        order = min(zone.sent())
+        zone.answer(order, running=order == "checkpoint@b")
+    zone.lose_database(backup)
+    zone.page("kvm-b")["domains"].clear()
+    zone.compare()
+    zone.reclaim(vm)
+    assert zone.sent()["checkpoint@b"].order["work"]["verb"] == "inspect"
+    zone.answer("checkpoint@b", running=False, details={"saved": False})
+    assert zone.where(vm) == ("POWEROFF", "b")
+    assert zone.run() == "release@a vacate@a"
     zone.assert_manageable()
 
 

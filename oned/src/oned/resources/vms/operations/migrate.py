@@ -327,18 +327,18 @@ class Migrate(Move):
             return FAIL
         is_saved = result.get("details", {}).get("saved", self.has_checkpoint) is True
         self.has_checkpoint = is_saved and self.mode == SAVE
-        return self.leave(run) if run.has(Role.TARGET) else self.ending
+        return self.leave(run) if run.has(self._spare) else self.ending
 
     def recover(self, run: Run, *, success: bool) -> Next:
         """Return how to continue after ``onevm recover --success`` or ``--failure``.
 
         While the guest is starting, continue with ``inspect``. A failure does the same while the
-        guest is stopping, and gives up the migration in the other steps up to ``load``. Otherwise
-        the step is repeated: skipping one could lose the disks.
+        guest is stopping or being unpaused, and gives up the migration in the other steps up to
+        ``load``. Otherwise the step is repeated: skipping one could lose the disks.
         """
         if run.step in ("restore", "boot"):
             return self.inspect
-        if not success and run.step in ("save", "stop"):
+        if not success and run.step in ("save", "stop", "unpause"):
             return self.inspect
         if not success and run.step in ("prepare", "deactivate", "copy"):
             return self.leave(run)

@@ -99,9 +99,9 @@ class _Return(Operation):
         """Continue on the host, which now has the files. After an error, fail."""
         if result["outcome"] != "done":
             return FAIL
-        return self._arrive(run)
+        return self.arrive(run)
 
-    def _arrive(self, run: Run) -> Next:
+    def arrive(self, run: Run) -> Next:
         """Drop the stored copy of the files, in the background, and return the step ``adopt``."""
         storage.drop(run, Role.SOURCE)
         return self.adopt
@@ -238,9 +238,9 @@ class DeployStopped(_Return):
     start = _Return.start.shown_as(State.BOOT_STOPPED, fails_to=State.BOOT_STOPPED_FAILURE)
     inspect = _Return.inspect.shown_as(State.BOOT_STOPPED)
 
-    def _arrive(self, run: Run) -> Next:
+    def arrive(self, run: Run) -> Next:
         """Return the step ``load``. At an older zone level, drop the stored copy and ``adopt``."""
-        return self.load if run.call.has(loading.LEVEL) else super()._arrive(run)
+        return self.load if run.call.has(loading.LEVEL) else super().arrive(run)
 
     @step(State.PROLOG_RESUME, seconds=COPY_SECONDS)
     def load(self, run: Run) -> Work:

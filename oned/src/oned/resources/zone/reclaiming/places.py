@@ -26,6 +26,7 @@ from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.lifecycle.declaration import ABORT, KINDS, create
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
+from oned.resources.vms.operations.redeploy import DeployStopped, DeployUndeployed
 from oned.resources.vms.operations.undeploy import Stop, Undeploy
 from oned.resources.zone.reclaiming.intake import Intake
 from oned.resources.zone.restores import sources
@@ -33,6 +34,8 @@ from oned.resources.zone.restores.sightings import Sighting, is_detached
 
 _NOT_RECORDED = ("backup", "backup-restore", "disk-saveas", "exec", "exec-cancel")
 """Operations that need an image or a row which no record has. They change no placement."""
+
+_RETURNS = (DeployStopped.KIND.name, DeployUndeployed.KIND.name)
 
 _HANDOVER_STEPS = ("send", "recall", "probe", "load", "unload")
 """In these steps of a migration, the target may already have the domain."""
@@ -129,6 +132,8 @@ def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighti
         if operation := intake.record.operation:
             if not running_on and (files := _moved_files(intake, sightings)):
                 _complete_move(intake, run, operation, files)
+            elif _has_left_storage(intake, run, operation, sightings):
+                _continue_return(intake, run, operation)
             else:
                 _recover(intake, run, operation, running_on)
         has_domain = any(sighting.domain for sighting in sightings)
@@ -175,6 +180,37 @@ def _complete_move(intake: Intake, run: Run, operation: OpenOperation, files: li
             f"its files were only found at the target of its operation {operation.kind}. Bring"
             f" {home.hostname} back, or copy its directory there"
         )
+
+
+def _has_left_storage(
+    intake: Intake, run: Run, operation: OpenOperation, sightings: Sequence[Sighting]
+) -> bool:
+    """Return True if a stopped or undeployed VM got too far in its return to a host to go back.
+
+    That is so if the host has loaded its guest, or has the last copy of its files.
+    """
+    if operation.kind not in _RETURNS or operation.step not in ("fetch", "load"):
+        return False
+    home = run.placement(Role.HOME)
+    stored = run.placement(Role.SOURCE)
+    if any(sighting.domain and sighting.is_on(home) for sighting in sightings):
+        return operation.step == "load"
+    return (
+        bool(stored.directory)
+        and not run.state.is_failure
+        and sources.has_compared(intake.call, stored)
+        and not any(sighting.directory_of(stored) for sighting in sightings)
+        and any(sighting.directory_of(home) for sighting in sightings)
+    )
+
+
+def _continue_return(intake: Intake, run: Run, operation: OpenOperation) -> None:
+    """Continue a VM's return to a host with the step that follows the copy of its files."""
+    run.open = _renewed(run, operation)
+    move = engine.operation_of(run)
+    assert isinstance(move, DeployStopped | DeployUndeployed)
+    intake.note(f"its interrupted operation {operation.kind} continues: its host has its files")
+    engine.conclude(run, move.arrive(run), move)
 
 
 def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set[str]) -> None:

@@ -166,7 +166,12 @@ class Judge:
         for sighting in case.sightings:
             if sighting.domain or not all(map(is_detached, sighting.directories)):
                 return False
-        return all(sources.has_compared(self._call, place) for place in expected.placements)
+        return all(
+            sources.has_compared(self._call, place)
+            for place in expected.placements
+            # No host answers for an undeployed VM that consists only of volumes.
+            if place.directory or not place.is_stored or expected.keeps_files_when_undeployed
+        )
 
     def _was_succeeded(self, case: Difference, expected: Version) -> bool:
         """Return True if a VM has no record or sighting, and has evidently ended.
