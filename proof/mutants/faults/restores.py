@@ -54,8 +54,8 @@ MUTANTS = (
     _mutant(
         "leased-while-a-host-is-silent",
         "No address is leased that a guest on a silent host may have.",
-        "oned.resources.networks.leases",
-        "comparison.require_compared(draft.call, network.clusters, risk)",
+        "oned.resources.networks.restore_guard",
+        "raise comparison.refusal(call, risk, awaited)",
         "pass",
     ),
     _mutant(
