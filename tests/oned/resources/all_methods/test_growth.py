@@ -39,6 +39,7 @@ class Recording(Inventory):
         super().__init__(level=level)
 
     def rows(self, sql, parameters=()):
+        self._is_executing = False  # Newer versions of SQLite also report steps while compiling.
         found = super().rows(sql, parameters)
         self.queries.append((Statement(sql, parameters), found))
         return found
@@ -53,10 +54,12 @@ class Recording(Inventory):
     def cost(self, caller, *call) -> tuple[int, int]:
         """Make a call, and return the bytes of its entry and the steps that SQLite executed."""
         steps = []
-        self._connection.set_progress_handler(lambda: steps.append(1), 1)
+        self._connection.set_trace_callback(lambda _: setattr(self, "_is_executing", True))
+        self._connection.set_progress_handler(lambda: steps.append(self._is_executing), 1)
         self(caller, *call)
         self._connection.set_progress_handler(None, 1)
-        return self.entries[-1], len(steps)
+        self._connection.set_trace_callback(None)
+        return self.entries[-1], sum(steps)
 
     def propose(self, method, *arguments):
         """Decide a call without applying it. Return its change, and the rows it depends on."""
