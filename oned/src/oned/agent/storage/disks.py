@@ -69,6 +69,7 @@ async def publish(
             temporary = f"{path}{_PARTIAL}{attempt.unique_name()}"
             is_for_vm = "machine" in attempt.order["work"]
             file = Location(host=host, path=temporary)
+            # nullcontext supports `async with` only from Python 3.10 on.
             async with progress.while_growing(attempt, file) if is_for_vm else AsyncExitStack():
                 await attempt.interruptible(write(temporary))
             await attempt.interruptible(system.sync(temporary, host))

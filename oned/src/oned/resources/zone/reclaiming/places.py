@@ -185,7 +185,7 @@ def _complete_move(intake: Intake, run: Run, operation: OpenOperation, files: li
 def _has_left_storage(
     intake: Intake, run: Run, operation: OpenOperation, sightings: Sequence[Sighting]
 ) -> bool:
-    """Return True if a stopped or undeployed VM got too far in its return to a host to go back.
+    """Return True if the resume of a stopped or undeployed VM can no longer be aborted safely.
 
     That is so if the host has loaded its guest, or has the last copy of its files.
     """
@@ -205,7 +205,7 @@ def _has_left_storage(
 
 
 def _continue_return(intake: Intake, run: Run, operation: OpenOperation) -> None:
-    """Continue a VM's return to a host with the step that follows the copy of its files."""
+    """Reopen a VM's interrupted resume, and order the step that follows the copy of its files."""
     run.open = _renewed(run, operation)
     move = engine.operation_of(run)
     assert isinstance(move, DeployStopped | DeployUndeployed)
