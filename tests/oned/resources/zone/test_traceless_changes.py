@@ -92,20 +92,8 @@ def test_stored_files_are_kept_although_their_record_is_of_the_first_step(
     zone.assert_manageable()
 
 
-@pytest.mark.parametrize(
-    ("action", "step", "has_guest", "has_stored_copy", "state"),
-    [
-        ("undeploy", "fetch", False, True, "UNDEPLOYED"),
-        ("undeploy", "fetch", False, False, "RUNNING"),
-        ("stop", "load", False, True, "STOPPED"),
-        ("stop", "load", False, False, "RUNNING"),
-        ("stop", "load", True, True, "RUNNING"),
-        ("stop", "load", True, False, "RUNNING"),
-    ],
-)
-def test_an_interrupted_resume_keeps_its_guest_and_the_last_copy_of_its_files(
-    zone, *, action, step, has_guest, has_stored_copy, state
-):
+def lose_a_resume(zone, action, step, *, has_guest=False, has_stored_copy=False):
+    """Lose the database while a later VM returns from kvm-b to kvm-a, and return the VM's ID."""
     backup = zone.back_up()
     vm = zone.deploy("DISK=[TYPE=fs, SIZE=2]")
     zone.leave_traces()
@@ -123,6 +111,24 @@ def test_an_interrupted_resume_keeps_its_guest_and_the_last_copy_of_its_files(
         "kvm-a": {"directories": [directory], "domains": domains * has_guest},
         "kvm-b": {"directories": stored * has_stored_copy, "domains": []},
     }
+    return vm
+
+
+@pytest.mark.parametrize(
+    ("action", "step", "has_guest", "has_stored_copy", "state"),
+    [
+        ("undeploy", "fetch", False, True, "UNDEPLOYED"),
+        ("undeploy", "fetch", False, False, "RUNNING"),
+        ("stop", "load", False, True, "STOPPED"),
+        ("stop", "load", False, False, "RUNNING"),
+        ("stop", "load", True, True, "RUNNING"),
+        ("stop", "load", True, False, "RUNNING"),
+    ],
+)
+def test_an_interrupted_resume_keeps_its_guest_and_the_last_copy_of_its_files(
+    zone, *, action, step, has_guest, has_stored_copy, state
+):
+    vm = lose_a_resume(zone, action, step, has_guest=has_guest, has_stored_copy=has_stored_copy)
     zone.compare()
     zone.reclaim(vm)
     sent = []
@@ -131,6 +137,24 @@ def test_an_interrupted_resume_keeps_its_guest_and_the_last_copy_of_its_files(
     assert zone.vm().lifecycle_state.name == state
     assert ("discard@a" in sent) == ("release@a" in sent) == (state != "RUNNING")
     zone.assert_manageable()
+
+
+def test_a_resume_with_a_complete_copy_continues_without_its_storage_host(zone):
+    vm = lose_a_resume(zone, "stop", "load")
+    zone.compare(silent=["kvm-b"])
+    zone.call("zone.giveup", 0, "kvm-b")
+    zone.reclaim(vm)
+    while zone.sent():
+        assert zone.answer(min(zone.sent()), running=True) != "discard@a"
+    assert zone.where(vm) == ("RUNNING", "a")
+
+
+def test_a_copy_that_may_be_incomplete_is_kept_while_its_storage_host_is_missing(zone):
+    vm = lose_a_resume(zone, "undeploy", "fetch")
+    zone.compare(silent=["kvm-b"])
+    zone.call("zone.giveup", 0, "kvm-b")
+    assert "Bring kvm-b back" in zone.call("zone.reclaim", 0, vm, False, "")
+    assert (zone.kinds(), zone.sent()) == ({vm: "later"}, {})
 
 
 def test_a_guest_that_stopped_after_its_cold_migration_is_reclaimed_as_off(zone):

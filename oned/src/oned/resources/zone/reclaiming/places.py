@@ -132,7 +132,7 @@ def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighti
         if operation := intake.record.operation:
             if not running_on and (files := _moved_files(intake, sightings)):
                 _complete_move(intake, run, operation, files)
-            elif _has_left_storage(intake, run, operation, sightings):
+            elif _has_left_storage(run, operation, sightings):
                 _continue_return(intake, run, operation)
             else:
                 _recover(intake, run, operation, running_on)
@@ -176,18 +176,21 @@ def _complete_move(intake: Intake, run: Run, operation: OpenOperation, files: li
         intake.note(f"its operation {operation.kind} has ended: the storage host has its files")
         engine.conclude(run, move.complete(run, has_checkpoint=CHECKPOINT in files), move)
     else:
-        intake.block(
-            f"its files were only found at the target of its operation {operation.kind}. Bring"
-            f" {home.hostname} back, or copy its directory there"
-        )
+        _block_without_origin(intake, operation, home)
 
 
-def _has_left_storage(
-    intake: Intake, run: Run, operation: OpenOperation, sightings: Sequence[Sighting]
-) -> bool:
+def _block_without_origin(intake: Intake, operation: OpenOperation, origin: Placement) -> None:
+    """Add the obstacle that the VM's files were not found where an interrupted copy began."""
+    intake.block(
+        f"its files were only found at the target of its operation {operation.kind}. Bring"
+        f" {origin.hostname} back, or copy its directory there"
+    )
+
+
+def _has_left_storage(run: Run, operation: OpenOperation, sightings: Sequence[Sighting]) -> bool:
     """Return True if the resume of a stopped or undeployed VM can no longer be aborted safely.
 
-    That is so if the host has loaded its guest, or has the last copy of its files.
+    That is so if the host has loaded its guest, or has the only known copy of its files.
     """
     if operation.kind not in _RETURNS or operation.step not in ("fetch", "load"):
         return False
@@ -198,14 +201,20 @@ def _has_left_storage(
     return (
         bool(stored.directory)
         and not run.state.is_failure
-        and sources.has_compared(intake.call, stored)
         and not any(sighting.directory_of(stored) for sighting in sightings)
         and any(sighting.directory_of(home) for sighting in sightings)
     )
 
 
 def _continue_return(intake: Intake, run: Run, operation: OpenOperation) -> None:
-    """Reopen a VM's interrupted resume, and order the step that follows the copy of its files."""
+    """Reopen a VM's interrupted resume, and order the step that follows the copy of its files.
+
+    If that copy may be incomplete, and the storage host has not answered, add an obstacle instead.
+    """
+    stored = run.placement(Role.SOURCE)
+    if operation.step == "fetch" and not sources.has_compared(intake.call, stored):
+        _block_without_origin(intake, operation, stored)
+        return
     run.open = _renewed(run, operation)
     move = engine.operation_of(run)
     assert isinstance(move, DeployStopped | DeployUndeployed)
