@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import base64
-from pathlib import Path
 
 import pytest
 
-from lab.cloudlab import servers
 from lab.cloudlab.cloud import NAME, Cloud
 from lab.hostlab import guests
 from lab.hostlab.lab import Lab
@@ -34,25 +32,22 @@ subprocess.run("systemd-run python3 -m http.server -d /srv 80".split())
 
 @pytest.mark.parametrize("firmware", ["BIOS", "UEFI"])
 def test_debian_boots_from_a_grown_disk_and_applies_the_context(
-    lab: Lab, tmp_path: Path, firmware: str
+    lab: Lab, cloud: Cloud, firmware: str
 ) -> None:
     disk, key = guests.debian(), (lab.ssh_directory / "id_ed25519.pub").read_text().strip()
-    with servers.running(tmp_path, lab) as zone:
-        cloud = Cloud(zone.client(), lab)
-        cloud.register()
-        template = f"""
-            NAME = web-1
-            CPU = 1
-            OS = [FIRMWARE = {firmware}]
-            MEMORY = {guests.DEBIAN_MEMORY_MB}
-            DISK = [IMAGE_ID = {cloud.import_image("debian", disk)}, SIZE = 2048]
-            NIC = [NETWORK = {NAME}, MODEL = virtio]
-            CONTEXT = [NETWORK = YES, SET_HOSTNAME = "$NAME", SSH_PUBLIC_KEY = "{key}",
-                USERDATA_ENCODING = base64, USER_DATA = "{base64.b64encode(USER_DATA).decode()}"]
-        """
-        vm = cloud.call("vm.allocate", template, False)
-        cloud.wait_for_vm(vm, State.RUNNING)
-        page = guests.wait_for_page(cloud.address(vm), 600)
+    template = f"""
+        NAME = web-1
+        CPU = 1
+        OS = [FIRMWARE = {firmware}]
+        MEMORY = {guests.DEBIAN_MEMORY_MB}
+        DISK = [IMAGE_ID = {cloud.import_image("debian", disk)}, SIZE = 2048]
+        NIC = [NETWORK = {NAME}, MODEL = virtio]
+        CONTEXT = [NETWORK = YES, SET_HOSTNAME = "$NAME", SSH_PUBLIC_KEY = "{key}",
+            USERDATA_ENCODING = base64, USER_DATA = "{base64.b64encode(USER_DATA).decode()}"]
+    """
+    vm = cloud.call("vm.allocate", template, False)
+    cloud.wait_for_vm(vm, State.RUNNING)
+    page = guests.wait_for_page(cloud.address(vm), 600)
     assert (page["source"], page["hostname"], page["keys"]) == ("opennebula", "web-1", key)
     assert page["firmware"] == firmware
     assert int(page["root_mb"]) > 1800
