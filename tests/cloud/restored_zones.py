@@ -10,6 +10,7 @@ from pathlib import Path
 
 from lab.cloudlab.cloud import Cloud
 from lab.cloudlab.servers import Servers
+from oned.cli.server import local_commands
 from oned.cli.server.local_server import ssh_directory
 from oned.cli.server.local_zone import LocalZone
 
@@ -43,6 +44,14 @@ def restore(cloud: Cloud, zone: Servers, *source: object) -> str:
         zone.local.wait_until_voter(name)
     cloud.client = zone.client()
     return said
+
+
+def prepare_copy(zone: Servers, directory: Path) -> LocalZone:
+    """Prepare one server with the zone's one_key, without which it would lock the VMs."""
+    with local_commands.opened(directory) as copy:
+        copy.prepare(1, base_port=None, election_timeout_ms=None)
+    shutil.copy(zone.local.directory / "one_key", directory)
+    return copy
 
 
 def give_keys(zone: Servers, copy: LocalZone) -> None:

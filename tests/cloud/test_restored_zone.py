@@ -24,7 +24,7 @@ from oned.cli.server.local_zone import LocalZone
 from oned.controller.comparer import REFRESH_SECONDS
 from oned.model.activation import Copy
 from oned.model.vm_states import State
-from tests.cloud.restored_zones import COPY, give_keys, obeyed, onedb, restore
+from tests.cloud.restored_zones import COPY, give_keys, obeyed, onedb, prepare_copy, restore
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
 
@@ -155,10 +155,9 @@ def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
 
 
 @contextmanager
-def copied(backup: Path, directory: Path) -> Iterator[LocalZone]:
+def copied(zone: Servers, backup: Path, directory: Path) -> Iterator[LocalZone]:
     """Restore a zone of one server that cannot reach the original's servers. Do not start it."""
-    with local_commands.opened(directory) as copy:
-        copy.prepare(1, base_port=None, election_timeout_ms=None)
+    copy = prepare_copy(zone, directory)
     onedb(copy, COPY, "restore", backup, "--first-server")
     with closing(sqlite3.connect(directory / COPY / "var/one.db")) as database, database:
         database.execute("UPDATE system_attributes SET body=?2 WHERE name=?1", Copy().row())
@@ -182,7 +181,7 @@ def test_connected_hosts_keep_a_copy_inactive(
     tiny = vm_template(cloud.import_image("tiny", guests.tiny()))
     onedb(zone.local, zone.leader()[0], "backup", tmp_path / "zone.bck")
     before = obeyed(cloud)
-    with copied(tmp_path / "zone.bck", tmp_path / "copy") as copy:
+    with copied(zone, tmp_path / "zone.bck", tmp_path / "copy") as copy:
         if has_keys:
             give_keys(zone, copy)
         copy.start(COPY)
@@ -202,13 +201,14 @@ def test_a_zone_that_fell_silent_is_replaced_without_a_command(
     cloud.wait_for_boot(guest.vm)
     onedb(zone.local, zone.leader()[0], "backup", tmp_path / "zone.bck")
     before = obeyed(cloud)
-    with copied(tmp_path / "zone.bck", tmp_path / "copy") as copy:
+    with copied(zone, tmp_path / "zone.bck", tmp_path / "copy") as copy:
         give_keys(zone, copy)
         for name in zone.local.servers:
             zone.inject(Fault.PAUSE, name)
         copy.start(COPY)
         wait_for_phase(copy, "active")
         taken = Cloud(copy.client(copy.servers[COPY].endpoint), cloud.lab)
+        settle(lambda: "<STATE>COMPARED<" not in taken.call("zone.differences", 0))
         taken.call("vm.action", "poweroff-hard", guest.vm)
         taken.wait_for_vm(guest.vm, State.POWEROFF)
         settle(lambda: obeyed(cloud) & before)

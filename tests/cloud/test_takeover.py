@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -16,7 +15,7 @@ from oned.cli.server import local_commands
 from oned.cli.server.local_zone import LocalZone
 from oned.model.vm_states import State
 from tests.cloud.moving import watched
-from tests.cloud.restored_zones import COPY, ONEDB, give_keys, obeyed, onedb, restore
+from tests.cloud.restored_zones import COPY, ONEDB, give_keys, obeyed, onedb, prepare_copy, restore
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
 
@@ -52,13 +51,10 @@ def test_a_drill_a_disaster_and_the_way_back(cloud: Cloud, zone: Servers, tmp_pa
     second.mkdir()
     zone.configure(lambda _: settings(first, second))
     settle(lambda: not list(first.glob("*/base/*.bck")))
-    with local_commands.opened(tmp_path / "standby") as standby:
-        standby.prepare(1, base_port=None, election_timeout_ms=None)
+    standby = prepare_copy(zone, tmp_path / "standby")
     with standby.servers[COPY].config.path.open("a") as file:
         file.write(f"\n{settings(second, first)}")
     give_keys(zone, standby)
-    for key in zone.local.directory.glob("one_key"):
-        shutil.copy(key, standby.directory)
     onedb(standby, COPY, "restore", first, "--latest", "--first-server", "--standby")
     try:
         standby.start(COPY)
