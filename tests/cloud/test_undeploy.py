@@ -53,6 +53,7 @@ def test_an_undeployed_vm_keeps_all_its_files(cloud: Cloud, zone: Servers) -> No
     nested = f"{DATASTORES}/0/{guest.vm}/state/of it"
     host.run("install", "-D", "-o", "oneadmin", "/etc/passwd", nested)
     host.run("chown", "oneadmin", str(Path(nested).parent))
+    host.run("touch", f"{DATASTORES}/0/{guest.vm}/disk.7")
     with guest.leader_killed("delete", Moment.BEFORE):
         guest.begin("undeploy", State.UNDEPLOYED)
     assert cloud.boots(guest.vm) == []
@@ -61,11 +62,13 @@ def test_an_undeployed_vm_keeps_all_its_files(cloud: Cloud, zone: Servers) -> No
         deploy(guest, 1)
     cloud.wait_for_boot(guest.vm, 2)
     assert "oneadmin" in host.path(nested).read_text()
+    settle(lambda: stored(guest))
+    assert [it.name for it in host.path(DATASTORES).glob(f"0/{guest.vm}.aside-*/*")] == ["disk.7"]
 
     guest.act("undeploy-hard", State.UNDEPLOYED)
     guest.act("terminate", State.DONE)
     assert guests.tiny_boots(cloud.image_file(image)) == 2
-    settle(lambda: stored(guest))
+    settle(lambda: [it.name for kept in stored(guest) for it in kept.iterdir()] != ["state"])
 
 
 def test_the_record_follows_the_files_or_is_a_problem(cloud: Cloud, zone: Servers) -> None:

@@ -12,12 +12,18 @@ IMAGE = "image"
 """Stands for the disk's name in an order about an image."""
 
 
-class Expected(TypedDict):
+class _ExpectedOptions(TypedDict, total=False):
+    is_moving: bool
+
+
+class Expected(_ExpectedOptions):
     """The data of a VM or an image that the zone knows.
 
     Attributes:
         disks: the next snapshot ID of each disk, by name. The zone has given out all lower IDs.
         files: the other files in a VM's directory, such as the descriptions of system snapshots.
+        is_moving: the directory moves to or from a storage host. Files of other tools move with
+            it, so only unknown disks and snapshots stay behind.
     """
 
     disks: dict[str, int]

@@ -17,6 +17,7 @@ from oned.agent.protocol.expectations import Expected
 
 _NAMES_SHOWN = 5
 _SYSTEM_SNAPSHOT = re.compile(r"snap-[0-9]+\.xml")
+_DISK = re.compile(r"disk\.[0-9]+")
 _DISPOSABLE = re.compile(
     "|".join(
         (
@@ -54,6 +55,8 @@ async def files(attempt: Attempt, directory: str) -> list[str]:
     kept: list[str] = []
     for name in await attempt.system.names(directory):
         if name in expected["disks"] or name in expected["files"]:
+            continue
+        if expected.get("is_moving") and not (_DISK.match(name) or _SYSTEM_SNAPSHOT.match(name)):
             continue
         if not await _has_data(attempt, directory, name):
             continue

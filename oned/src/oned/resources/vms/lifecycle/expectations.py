@@ -37,3 +37,11 @@ def added(call: Call, vm: Vm, work: Work) -> Work:
     if context := hardware.section(vm, "CONTEXT"):
         files.append(disks.file_name(context))
     return {**work, "expected": Expected(disks=next_ids, files=files)}
+
+
+def added_for_move(call: Call, vm: Vm, work: Work) -> Work:
+    """Return what ``added`` does, marked so that files of other tools move with the VM's."""
+    work = added(call, vm, work)
+    if "expected" not in work:
+        return work
+    return {**work, "expected": {**work["expected"], "is_moving": True}}

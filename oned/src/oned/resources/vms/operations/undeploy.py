@@ -25,6 +25,7 @@ from oned.resources.vms.lifecycle import (
     Operation,
     Role,
     Run,
+    expectations,
     step,
     work,
 )
@@ -89,7 +90,7 @@ class _Leave(Operation):
     @step(None, seconds=COPY_SECONDS)
     def store(self, run: Run) -> Work:
         """Copy the VM's directory to the storage host, unless all hosts share it."""
-        return storage.transfer(run, "store")
+        return expectations.added_for_move(run.call, run.vm, storage.transfer(run, "store"))
 
     @store.result
     def stored(self, run: Run, result: Result) -> Next:
@@ -123,7 +124,7 @@ class _Leave(Operation):
     @step(None, on=Role.SOURCE)
     def delete(self, run: Run) -> Work:
         """Delete the VM's files from the host that it has left."""
-        return run.control("delete", Role.SOURCE)
+        return storage.delete_copy(run, Role.SOURCE)
 
     @delete.result
     def deleted(self, run: Run, result: Result) -> Next:

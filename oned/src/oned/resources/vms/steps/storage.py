@@ -12,12 +12,12 @@ from __future__ import annotations
 
 from typing import Literal
 
-from oned.agent.protocol import Location
+from oned.agent.protocol import Location, Work
 from oned.agent.protocol.placements import Transfer
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import Datastore, is_checked
 from oned.resources.vms.capacity import demand, vnc_ports
-from oned.resources.vms.lifecycle import Placement, Role, Run, work
+from oned.resources.vms.lifecycle import Placement, Role, Run, expectations, work
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
@@ -105,8 +105,13 @@ def drop(run: Run, role: Role) -> None:
 
     If it has its own copy of the files in a keeper, that copy is first deleted in the background.
     """
-    works = [run.control("delete", role)] if run.placement(role).directory else []
+    works = [delete_copy(run, role)] if run.placement(role).directory else []
     run.retire(role, *works)
+
+
+def delete_copy(run: Run, role: Role) -> Work:
+    """Build the work that deletes the copy of the VM's files that a move has left at ``role``."""
+    return expectations.added_for_move(run.call, run.vm, run.control("delete", role))
 
 
 def transfer(run: Run, action: Literal["store", "fetch"], migration: str = "") -> Transfer:
