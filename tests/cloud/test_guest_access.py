@@ -20,7 +20,7 @@ from lab.hostlab.lab import Lab
 from lab.processes import free_ports
 from tests.cloud.started_guests import started
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 
 START_SCRIPT = b"""#!/bin/sh
 nc -ll -p 7 -e cat &

@@ -16,7 +16,7 @@ from lab.hostlab import guests
 from oned.cli.programs.onevm.sections import SECTIONS
 from oned.model.vm_states import State
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
 NIC = f"NIC = [NETWORK = {NAME}]"
 START_SCRIPT = b"""#!/bin/sh

@@ -17,7 +17,7 @@ from lab.hostlab.lab import Host
 from oned.cli.client import ClientError
 from oned.model.vm_states import State
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
 KVM = False  # A test expects the emulator's limits.
 

@@ -12,7 +12,7 @@ from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
 from lab.processes import free_ports
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
 # The lab has no floating IP, so the guest tries each server's port.
 SCRIPT = r"""#!/bin/sh

@@ -26,7 +26,7 @@ from oned.model.activation import Copy
 from oned.model.vm_states import State
 from tests.cloud.restored_zones import COPY, give_keys, obeyed, onedb, prepare_copy, restore
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(580)]
 
 CONSOLE = "GRAPHICS = [TYPE = vnc]"
 

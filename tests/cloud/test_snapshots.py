@@ -16,7 +16,7 @@ from lab.hostlab import guests
 from oned.model.vm_states import State
 from tests.cloud import markets
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
 START_SCRIPT = rb"""#!/bin/sh
 printf '#!/bin/sh\necho "$1" >>/run/freezes' >/www/hook

@@ -61,6 +61,8 @@ def where(is_able: Callable[[Backend], object]) -> pytest.MarkDecorator:
 
 @pytest.fixture(params=["simulated", "real"])
 async def pair(request: pytest.FixtureRequest, backend: Backend) -> AsyncIterator[Pair]:
+    prefix = f"[{request.param}-{VARIANTS[backend].name}"
+    assert prefix in request.node.name, "Parts select by this prefix: put the backend first"
     hosts = storage_hosts.of(backend)
     made = hosts.Simulated() if request.param == "simulated" else hosts.real(request)
     made.backend = backend
@@ -371,8 +373,8 @@ async def test_the_former_name_of_a_disk_is_no_snapshot(
     assert lab.hosts[0].run("readlink", f"{vm.disk}.snap/1").strip() == "../disk.0"
 
 
-@where(lambda it: it.can_snapshot)
 @pytest.mark.parametrize("action", ["delete", "delete-disk"])
+@where(lambda it: it.can_snapshot)
 async def test_an_unknown_snapshot_is_kept(pair: Pair, backend: Backend, action: str) -> None:
     host, vm = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
     await do(host, vm.create(), *(vm.change("create-disk-snapshot", snapshot=n) for n in (0, 1)))
@@ -390,8 +392,8 @@ async def test_an_unknown_snapshot_is_kept(pair: Pair, backend: Backend, action:
         assert not pair.exists(f"{place}/{name.removesuffix('1')}0")
 
 
-@where(lambda it: not is_outside(it))
 @pytest.mark.parametrize("action", ["delete", "vacate"])
+@where(lambda it: not is_outside(it))
 async def test_an_unknown_disk_is_kept(pair: Pair, backend: Backend, action: str) -> None:
     host, vm = pair.hosts[0], Guest(backend, pair.new_image())
     await do(host, vm.create(), vm.order("create-disk", disk=vm.volume | {"name": "disk.1"}))

@@ -16,7 +16,7 @@ from oned.model.pools.encryption import AttributeCipher
 from oned.model.vm_states import State
 from oned.resources.vms.records import envelope
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
 
 def stored(guest: Guest) -> list[Path]:

@@ -23,7 +23,7 @@ from oned.cli.toolkit.status_line import StatusLine
 from oned.errors import OnedError
 from oned.model.vm_states import State
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
 DISK = b"boot" + random.Random(0).randbytes((32 << 20) - 4)
 HALF = len(DISK) // 2

@@ -20,7 +20,7 @@ from oned.cli.client import Client
 from oned.model.vm_states import State
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone, written_to
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
 RELEASE_0_1, RELEASE_0_2 = history.RELEASES["0.1"], history.RELEASES["0.2"]
 SECRET = "stored-as-clear-text"
