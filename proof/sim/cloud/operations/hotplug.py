@@ -53,5 +53,8 @@ CASES = {
     "nic-attach": Case("create", "nic-attach", _GUEST),
     "nic-attach-fails": Case("create failing-plugs", "nic-attach @find"),
     "nic-detach": Case("create", "nic-detach", _GUEST),
-    "nic-detach-ignored": Case("create ignored-unplugs", "nic-detach recover-success @find"),
+    # The pause lets the request reach the guest before the order is cancelled.
+    "nic-detach-ignored": Case(
+        "create ignored-unplugs", "nic-detach @unplug 0.5s recover-success @find"
+    ),
 }
