@@ -144,6 +144,11 @@ async def test_a_leader_that_is_chosen_despite_its_impairment_stays_until_releas
         async def is_impaired():
             return (await fitness(zone, "server-0", "server-2"))["state"] == "impaired"
 
+        async def names_the_typo():
+            outcome, text = await client.call("one.zone.transferleader", 0, 2, "clocks")
+            assert (outcome, await zone.leader()) == ("refused", "server-1")
+            return "No impairment is called clocks" in text
+
         async def says_why():
             return "administrator" in (await zone.status("server-0"))["fitness"]["leader_stays"]
 
@@ -152,9 +157,8 @@ async def test_a_leader_that_is_chosen_despite_its_impairment_stays_until_releas
 
         await within(GENEROUS_SECONDS, is_impaired)
         assert await client.call("one.zone.transferleader", 0, -1) == ("ok", 1)
-        outcome, text = await client.call("one.zone.transferleader", 0, 2, "clocks")
-        assert (outcome, await zone.leader()) == ("refused", "server-1")
-        assert "No impairment is called clocks" in text
+        # Until server-2 has answered the new leader, the call is refused for that reason.
+        await within(GENEROUS_SECONDS, names_the_typo)
 
         assert await client.call("one.zone.transferleader", 0, 2, "Clock, cpu") == ("ok", 2)
         await within(GENEROUS_SECONDS, says_why)
