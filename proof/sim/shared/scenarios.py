@@ -24,6 +24,8 @@ from proof.sim.trial import Stop
 Scenario = Callable[[SharedTrial, random.Random], None]
 
 STEP_DOWN_SECONDS = 2.0
+REMEMBERED_SECONDS = 10.0
+"""The manual says that a follower's slow sync counts against it for this long."""
 STEADY_SECONDS = 25.0
 NO_ELECTION = "equally slow disks cause no election"
 
@@ -67,16 +69,23 @@ def election_on_slow_disks(scope: Scope, trial: SharedTrial, chance: random.Rand
 
 
 def leaders_disk_stuck(trial: SharedTrial, chance: random.Random) -> None:
-    """A leader whose disk alone is stuck steps down in time, also soon after all were slow."""
+    """A leader whose disk alone is stuck steps down in time.
+
+    If all disks were slow before, that time starts when the last slow sync is forgotten.
+    """
+    seconds = STEP_DOWN_SECONDS
     if chance.random() < 0.5:
         stop = in_scope(slow_syncs, Scope.ALL, trial, chance)
         trial.world.run(3 * SYNC_SECONDS_MAX)
         stop()
-        trial.world.run(2 * SYNC_SECONDS_MAX)
+        trial.world.run(SYNC_SECONDS_MAX)  # The last slow sync ends.
+        pause = chance.choice((SYNC_SECONDS_MAX, REMEMBERED_SECONDS))
+        trial.world.run(pause)
+        seconds += REMEMBERED_SECONDS - pause
     leader = trial.leader()
     in_scope(stuck_disk, Scope.ONE, trial, chance)
     trial.burst(leader, 1)
-    trial.wait(STEP_DOWN_SECONDS, lambda: not trial.leads(leader), "a stuck leader steps down")
+    trial.wait(seconds, lambda: not trial.leads(leader), "a stuck leader steps down")
     another_leads(trial, leader)
     trial.wait_until_written()
 
