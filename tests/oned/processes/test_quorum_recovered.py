@@ -138,6 +138,8 @@ def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
 
         code, text = recover(best, "--confirm")
         assert (code, text.count("onezone server-add")) == (0, 4)
+        other = course.inside.servers[behind["name"]]
+        assert f"--rpc {other.endpoint} --peer {other.peer_endpoint}\n" in text
         assert recover(best, "--confirm")[1].startswith("Nothing to recover")
         course.inside.start(best["name"])
         course.inside.save()

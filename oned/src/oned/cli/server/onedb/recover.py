@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shlex
 import sys
 import uuid
 from pathlib import Path
@@ -67,7 +68,10 @@ def recover(config_path: Path, *, confirm: bool, force: bool) -> None:
     start = "The server is starting. Next" if is_service else "Start the server. Then"
     echo(f"{start}, take in what the hosts did, and add other servers again:\n  onezone reclaim")
     for member in others:
-        echo(f"  onezone server-add {zone_id} --name {member.name} --rpc {member.endpoint}")
+        echo(
+            f"  onezone server-add {zone_id} --name {member.name} --rpc {member.endpoint}"
+            f" --peer {shlex.quote(member.peer_endpoint)}"
+        )
 
 
 def _check(servers: list[Server], *, force: bool) -> None:
