@@ -254,7 +254,10 @@ def _with_password(
     """
     user = User.load(reader, ONEADMIN)
     if user is None or user.name != name:
-        raise StorageError(f"the administrator of this zone is not called {name}")
+        raise StorageError(
+            f"the administrator of this zone is not called {name}. If ONE_AUTH names your own"
+            " login, unset it. Otherwise, correct the server's one_auth"
+        )
     user.driver = "core"
     user.enabled = True
     is_unchanged = passwords.matches(user.password, password)

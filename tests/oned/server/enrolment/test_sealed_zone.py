@@ -43,6 +43,9 @@ class Server(Machine):
             "ONE_CERT_DIR": str(home.parent / "trusted"),
         }
 
+    def variables(self):
+        return super().variables() | self.environment  # A test may set another ONE_AUTH.
+
     def refuses(self, cause, *words):
         before = None if self.running else self.files()
         code, output = self.run(*words)
@@ -215,3 +218,31 @@ def test_a_backup_without_the_ca_gives_a_server_with_a_new_one(first, machine, t
     shutil.copy(new.etc / "tls/ca.crt", tmp_path / "trusted")
     new.start()
     assert "alice" in new.succeeds("oneuser", "list")
+
+
+def test_one_auth_of_the_caller_is_not_mistaken_for_the_servers(first, machine, tmp_path):
+    key, whole, partial = (tmp_path / name for name in ("key", "whole.bck", "partial.bck"))
+    own = tmp_path / "home/auth"
+    own.parent.mkdir()
+    own.write_text("alice:secret\n")
+    zone_key = (first.var / ".one/one_key").read_bytes()
+    first.succeeds("onezone", "protect-credentials")
+    first.succeeds("onedb", "seal", "--new-key", key)
+    first.stop()
+    first.environment["ONE_AUTH"] = str(own)
+    assert "lacks" not in first.succeeds("onedb", "backup", whole)
+    (first.var / ".one").rename(tmp_path / "elsewhere")
+    output = first.succeeds("onedb", "backup", partial)
+    assert "lacks credentials/one_key" in output
+    assert "lacks credentials/one_auth: the file is not oneadmin's" in output
+    assert "has a new password" in machine("other").succeeds(
+        "onedb", "restore", partial, "--recovery-key", key
+    )
+
+    new = machine("new")
+    restore = ("onedb", "restore", whole, "--recovery-key", key)
+    new.environment["ONE_AUTH"] = str(own)
+    assert f"one_auth and one_key are in {own.parent}" in new.succeeds(*restore)
+    del new.environment["ONE_AUTH"]
+    assert "ONE_AUTH" not in new.succeeds(*restore, "--force")
+    assert (new.var / ".one/one_key").read_bytes() == zone_key

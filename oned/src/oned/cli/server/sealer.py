@@ -15,7 +15,7 @@ from oned.cli.server.backup_check import ends_in_order, examine
 from oned.cli.settings import settings
 from oned.errors import OnedError
 from oned.model.tables import zone_history
-from oned.server.sealing import deposits
+from oned.server.sealing import deposits, verifying
 from oned.server.sealing.layout import Layout
 from oned.storage import backup, export, snapshot
 from oned.storage.archive.catalog import Name
@@ -34,13 +34,16 @@ def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export
     file's checksum and size, and any warnings. A failure raises ``OnedError``.
     """
     key = Keyring.of(config_path).sealing_key()
-    manifest = deposits.build_manifest(Layout(*settings(config_path)))
+    machine = Layout(*settings(config_path))
+    manifest = deposits.build_manifest(machine)
 
     def describe(store: Store) -> None:
         """Record in the backup's metadata (``manifest``) which data the restored ``store`` holds.
 
         That is the zone's UUID, the last applied log index, and the origin of the zone's history.
+        Credentials that do not fit the data are listed as left out.
         """
+        verifying.check_credentials(manifest, machine, store)
         manifest.zone_uuid = store.state.zone_uuid
         manifest.index = store.state.applied
         manifest.origin = Name.of(manifest.zone_uuid, zone_history.read(store)).origin

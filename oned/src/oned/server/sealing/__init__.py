@@ -6,6 +6,7 @@ encrypted in advance, because the server's user cannot read them. Begin with ``l
 
 - ``layout`` maps the files' names in a backup to paths
 - ``collecting`` reads the files, and ``deposits`` covers those that only root can read
+- ``verifying`` checks that the collected credentials are the zone's
 - ``installing`` restores them, and ``adapting`` fits the settings to the new machine
 - ``replacements`` writes files so that a failed restore can be undone
 - ``credentials`` creates what no backup has: a certificate, and a missing login

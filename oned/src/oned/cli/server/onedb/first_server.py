@@ -6,12 +6,14 @@ A *sealed* backup also brings the zone's keys, certificates and settings, in its
 from __future__ import annotations
 
 import os
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
 from oned import private
 from oned.cli.settings import adopt_server_variables, settings
+from oned.config import environment_file
 from oned.errors import OnedError, StorageError
 from oned.model.tables.entry import Change
 from oned.server import forced_bootstrap, identity
@@ -19,7 +21,7 @@ from oned.server.enrolment import renewal
 from oned.server.enrolment.zone import Zone
 from oned.server.sealing import credentials, deposits, installing
 from oned.server.sealing.layout import Layout
-from oned.server.sealing.replacements import Replacements
+from oned.server.sealing.replacements import Replacements, content_of
 from oned.storage import backup
 from oned.storage.sealed import keys
 from oned.storage.sealed.backups import File, Manifest
@@ -84,6 +86,7 @@ class FirstServer:
             machine = installing.adapt(manifest, self._config_path, environ, self._notes)
         _check_replaceable(machine.environment.var / "one.db", force=force)
         self._notes += install(manifest, machine, self._changes)
+        self._notes += _misplaced_credentials(machine, self._changes)
         os.environ.update(environ)
         adopt_server_variables(self._config_path)
 
@@ -165,6 +168,24 @@ class FirstServer:
             notes.insert(0, f"The backup was sealed by {self._author}. Files written: {count}.")
         private.give_back(database)
         return [*notes, *(f"Kept: {path}" for path in self._changes.kept)]
+
+
+def _misplaced_credentials(machine: Layout, changes: Replacements) -> Iterator[str]:
+    """Yield a warning if ONE_AUTH sent restored credentials where the server may not look.
+
+    The variable may be the server's, or the user's own. Only the server's oned.env proves which.
+    """
+    environment = machine.environment
+    text = content_of(machine.etc / environment_file.NAME) or b""
+    variables = environment_file.parse(text.decode(errors="replace"))[0]
+    usual = Path(variables.get("ONE_AUTH") or machine.folders["credentials"] / "one_auth")
+    is_written = not {environment.auth_file, environment.key_file}.isdisjoint(changes.written)
+    if is_written and environment.auth_file.resolve() != usual.resolve():
+        yield (
+            f"Warning: ONE_AUTH is set, so one_auth and one_key are in"
+            f" {environment.auth_file.parent}. Start the server with the same ONE_AUTH, or unset"
+            " it and repeat the restore with --force."
+        )
 
 
 def _check_replaceable(database: Path, *, force: bool) -> None:
