@@ -20,10 +20,10 @@ _REMEDY = "On this server, let ONE_AUTH name its own one_auth, or back up with -
 
 
 def check_credentials(manifest: Manifest, machine: Layout, database: Reader) -> None:
-    """List one_key and one_auth in ``manifest.left_out`` if they do not fit the ``database``.
+    """Remove another user's login from the manifest, and list unfit credentials in ``left_out``.
 
-    Another user's login is removed from the manifest, because no restore could use it. A wrong
-    one_key stays, since it may be about to replace the zone's.
+    No restore could use such a login. A one_key that does not fit the ``database`` is listed but
+    stays, since it may be about to replace the zone's.
     """
     places = stored_settings.key_files(machine.config, machine.environment)
     default = machine.folders["credentials"] / places[0].name
