@@ -31,8 +31,8 @@ from tools.envs import clusters
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
 PAGE = (kube.ROOT / "docs" / "how-to" / "upgrade.md").read_text()
-NEWER = "0.6.999"
-LEVELS = {"0.3": 4, "0.4": 5, "0.5": 6}
+NEWER = "0.7.999"
+LEVELS = {"0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7}
 """The releases that are upgraded from, with their zone levels."""
 AUDIT_DAYS = 7
 TAG = yaml.safe_load((clusters.CHART / "Chart.yaml").read_text())["appVersion"]

@@ -10,6 +10,6 @@ ARCHITECTURE.md lists the packages, and the modules beside them are shared helpe
 
 from oned import compat
 
-__version__ = "0.6.0"
+__version__ = "0.7.0.dev0"
 
 compat.install()

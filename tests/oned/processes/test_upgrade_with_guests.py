@@ -223,7 +223,7 @@ def test_a_guest_that_0_2_booted_migrates(source_of, tmp_path):
         assert not records.overlaps(runs)
 
 
-@pytest.mark.parametrize("release", ["0.3", "0.4", "0.5"])
+@pytest.mark.parametrize("release", ["0.3", "0.4", "0.5", "0.6"])
 def test_leaders_of_two_releases_finish_each_others_orders(lab, source_of, tmp_path, release):
     zone = MixedZone(tmp_path / "zone")
     zone.start_missing(source_of(history.RELEASES[release]))

@@ -24,13 +24,21 @@ LOG_FORMATS: dict[tuple[int, int], int] = {
     (0, 4): 2,
     (0, 5): 2,
     (0, 6): 2,
+    (0, 7): 2,
 }
 """The log and database format of each minor version.
 
 A downgrade is allowed only within one format, and an unlisted version is assumed to have its own.
 """
 
-ZONE_LEVELS: dict[tuple[int, int], int] = {(0, 2): 3, (0, 3): 4, (0, 4): 5, (0, 5): 6, (0, 6): 7}
+ZONE_LEVELS: dict[tuple[int, int], int] = {
+    (0, 2): 3,
+    (0, 3): 4,
+    (0, 4): 5,
+    (0, 5): 6,
+    (0, 6): 7,
+    (0, 7): 7,
+}
 """The highest zone level that a minor version can open."""
 
 LAST_MINORS: dict[int, int] = {}
