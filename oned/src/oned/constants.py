@@ -26,6 +26,9 @@ WRONG_MASTER_PASSWORD = "oneadmin has another password in the master"  # noqa: S
 SERVER_NAME = r"[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?"
 """The pattern of a server's name, which is also part of its certificate and of file names."""
 
+AUTHORITIES_PATH = "/ca.crt"
+"""Where the API's port gives anyone the CAs of its certificate."""
+
 TUNNEL_ERROR_HEADER = "X-One-Error"
 """Why a tunnel is refused, percent-encoded: WebSocket libraries do not show a response's body."""
 

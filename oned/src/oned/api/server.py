@@ -19,7 +19,7 @@ from aiohttp import web
 
 from oned.api import compat, ldap_logins, oidc_logins, simple_http, suspensions
 from oned.api.bodies import SMALL
-from oned.api.channels import addresses, backups, tunnels, uploads
+from oned.api.channels import addresses, authorities, backups, tunnels, uploads
 from oned.api.channels.onegate import routes
 from oned.api.channels.onegate.server import OneGate
 from oned.api.dispatcher import Dispatcher
@@ -120,6 +120,7 @@ class ApiServer:
             uploads.PATH: uploading.answer,
             backups.PATH: backups.Backups(services).answer,
             addresses.PATH: partial(addresses.answer, services, self._forwarder),
+            authorities.PATH: partial(authorities.answer, certificates),
             tunnels.PATH: self._tunnels.answer,
         }
         writers = (services, self.changes, self._dispatcher.leader)

@@ -10,7 +10,7 @@ toolkit           builds and runs those clients
 declare           the columns, sections and commands from which they are declared
 client            the XML-RPC client
 command           usage texts, error messages and exit codes
-authorities       loads the CA certificates that the client trusts
+authorities       finds and loads the CA certificates that the client trusts
 credentials       finds the user's login and the front-end's URL
 settings          loads the settings of the server on this machine
 siblings          finds the address of another server when DNS fails

@@ -1,16 +1,87 @@
-"""Loads the CA certificates of ONE_CERT_DIR, which may also hold keys and other files."""
+"""Finds and loads the CA certificates that a client trusts.
+
+They come from ONE_CERT_DIR, which may also hold keys and other files. Without that variable, an
+endpoint is verified with the CAs that ``onezone connect`` has saved for it, and with no others.
+Failing that, the system's CAs count, and on a server those of its own API_TLS.
+"""
 
 from __future__ import annotations
 
+import ipaddress
+import os
 import re
 import ssl
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
+from urllib.parse import quote, urlsplit
 
 from oned import textfiles
 from oned.agent.pem import certificate_fault
+from oned.cli.credentials import config_path, has_local_tls, places
+from oned.errors import OnedError
 
 _SUFFIXES = (".cer", ".cert", ".crt", ".der", ".pem")
+
+
+def saved_name(endpoint: str) -> str | None:
+    """Return the path below ``.one`` of the CAs for an https URL's host and port, else None.
+
+    Each file has a directory to itself, which OpenNebula's own CLI can use as ONE_CERT_DIR.
+    """
+    try:
+        url = urlsplit(endpoint.strip())
+        host = (url.hostname or "").encode("idna").decode()
+        host = str(ipaddress.IPv6Address(host)) if ":" in host else host
+        port = url.port or 443
+    except ValueError:
+        return None
+    return f"trusted/{quote(host, ':')}_{port}/ca.crt" if url.scheme == "https" else None
+
+
+def saved(environ: Mapping[str, str], endpoint: str) -> Path | None:
+    """Return the file with the CAs that were saved for ``endpoint``, if there is one."""
+    name = saved_name(endpoint)
+    return next(filter(os.path.isfile, places(environ, name)), None) if name else None
+
+
+def context_for(environ: Mapping[str, str], endpoint: str) -> ssl.SSLContext | None:
+    """Return the TLS context for ``endpoint`` without ONE_CERT_DIR, or None for the system's.
+
+    Raises:
+        OSError: the saved file is unusable.
+    """
+    if path := saved(environ, endpoint):
+        return context_from(path)
+    if saved_name(endpoint) and has_local_tls(environ):
+        from oned.cli.settings import server_variables  # noqa: PLC0415 (only on a server)
+        from oned.config import load_config  # noqa: PLC0415
+
+        path = config_path(environ).absolute()
+        with suppress(OnedError, OSError):  # The handshake then reports an unknown CA.
+            tls = load_config(path, server_variables(path)).api_tls
+            if tls and tls.authority:
+                context = context_from(tls.authority)
+                context.load_default_certs()
+                return context
+    return None
+
+
+def context_from(path: Path) -> ssl.SSLContext:
+    """Return ``context_of`` a file. Raise ``OSError`` if it is unreadable or has no certificate."""
+    context = context_of("")
+    if not _load(context, path.read_bytes()):
+        raise OSError(f"it {certificate_fault(path)}")
+    return context
+
+
+def context_of(pem: str) -> ssl.SSLContext:
+    """Return a context that trusts only the certificates in ``pem``, even if they are no roots."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    if pem:
+        context.load_verify_locations(cadata=pem)
+    return context
 
 
 def trust(context: ssl.SSLContext, files: Mapping[Path, bytes | None]) -> list[str]:

@@ -57,6 +57,9 @@ _BLOCK = 2**20
 _JSON_SECONDS = 2.0
 _JSON_BYTES = 4096
 _ERROR_BYTES = 1000
+_UNKNOWN_CA_CODES = (2, 7, 18, 19, 20, 21)
+"""OpenSSL's X509_V_ERR codes for a certificate whose signature leads to no trusted CA."""
+
 _NO_SUCH_METHOD = -506
 _TOO_OLD = (
     ". This server or its leader may run an earlier release: finish the upgrade, or use that"
@@ -85,6 +88,10 @@ class NoAnswerError(ClientError):
     """The connection broke or stayed silent: the request may have been carried out."""
 
     kind = FailureKind.UNKNOWN
+
+
+class UntrustedError(ClientError):
+    """No trusted CA has issued the endpoint's certificate: nothing was sent."""
 
 
 class UnknownMethodError(ClientError):
@@ -156,7 +163,7 @@ class Client:
         return f"Client({self.endpoint!r})"
 
     def at(self, endpoint: str, *, timeout_seconds: float) -> Client:
-        """Return a client for the same user at another endpoint."""
+        """Return a client for the same user at another endpoint of the zone, with the same CAs."""
         origin = self.origin if endpoint == self.endpoint else self
         return Client(endpoint, self.session, timeout_seconds, self.context, origin)
 
@@ -273,8 +280,11 @@ class Client:
             if notes := response.headers.get_all("Warning"):
                 _print_warnings(notes)
         if status != http.client.OK:
+            advice = (
+                f". Use https://, or run {self._connect_command()}" if "HTTPS" in reason else ""
+            )
             raise ClientError(
-                f"{self.endpoint} answered {status} {reason}", kind=kind_of_status(response)
+                f"{self.endpoint} answered {status} {reason}{advice}", kind=kind_of_status(response)
             )
         if len(body) > MAXIMUM_ANSWER:
             raise ClientError(f"{self.endpoint} answered with more than {MAXIMUM_ANSWER} bytes")
@@ -305,6 +315,11 @@ class Client:
                 is_cut_off = isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError)
                 kind = FailureKind.TRANSIENT if is_cut_off else FailureKind.REFUSED
                 text = f"No TLS with {self.endpoint}: {_reason(error)}"
+                if getattr(error, "verify_code", None) in _UNKNOWN_CA_CODES:
+                    raise UntrustedError(
+                        f"{text}. Its CA is unknown here, or was replaced. Run"
+                        f" {self._connect_command()}, or if you set ONE_CERT_DIR, put the CA there"
+                    ) from error
                 raise ClientError(text, kind=kind) from error
             except OSError as error:
                 raise UnreachableError(f"Cannot reach {self.endpoint}: {_reason(error)}") from error
@@ -322,6 +337,14 @@ class Client:
                     f"{self.endpoint} did not answer in HTTP: {type(error).__name__}",
                     kind=FailureKind.UNKNOWN,
                 ) from error
+
+    def _connect_command(self) -> str:
+        """Return the quoted command that saves the CA of this endpoint, for a message."""
+        url = urlsplit(self.endpoint.strip())
+        address = url.netloc.rpartition("@")[2]
+        if url.scheme == "https" and (url.port is None or url.path not in ("", "/RPC2")):
+            address = f"https://{address}{url.path or '/RPC2'}"
+        return f"'onezone connect {address} --fingerprint SHA256'"
 
     def _connect(
         self, connection: http.client.HTTPConnection, context: ssl.SSLContext | None
@@ -449,8 +472,10 @@ def _request(method: str, *parameters: str | int | bool) -> bytes:
 def client_from_environment(environ: Mapping[str, str], endpoint: str, session: str) -> Client:
     """Build a client that honours OpenNebula's variables for the timeout and TLS.
 
+    Without them, it trusts the CAs that ``authorities.context_for`` finds.
+
     Raises:
-        ClientError: one of these variables is invalid, or ``ONE_CERT_DIR`` cannot be read.
+        ClientError: one of these variables is invalid, or the CAs cannot be read.
     """
     text = environ.get("ONE_XMLRPC_TIMEOUT") or str(DEFAULT_TIMEOUT_SECONDS)
     try:
@@ -461,7 +486,18 @@ def client_from_environment(environ: Mapping[str, str], endpoint: str, session: 
         raise ClientError(f'ONE_XMLRPC_TIMEOUT="{text}": must be a number of seconds')
     if endpoint == pod_endpoint(environ):
         environ = {"ONE_CERT_DIR": str(POD_AUTHORITIES), **environ}
-    return Client(endpoint, session, timeout, _tls(environ))
+    return Client(endpoint, session, timeout, _tls(environ) or _known_tls(environ, endpoint))
+
+
+def _known_tls(environ: Mapping[str, str], endpoint: str) -> ssl.SSLContext | None:
+    """Return ``authorities.context_for``, or raise ``ClientError`` if the saved CA is unusable."""
+    try:
+        return authorities.context_for(environ, endpoint)
+    except OSError as error:
+        raise ClientError(
+            f"{authorities.saved(environ, endpoint)} is unusable: {_reason(error)}. To replace it,"
+            " run 'onezone connect' with the fingerprint"
+        ) from None
 
 
 def _is_on(environ: Mapping[str, str], name: str) -> bool:

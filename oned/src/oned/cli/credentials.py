@@ -37,7 +37,7 @@ def find_session(
     if user is not None:
         return f"{user}:{password or ''}"
     candidates = (
-        [Path(environ["ONE_AUTH"])] if environ.get("ONE_AUTH") else _places(environ, "one_auth")
+        [Path(environ["ONE_AUTH"])] if environ.get("ONE_AUTH") else places(environ, "one_auth")
     )
     for path in candidates:
         try:
@@ -49,15 +49,15 @@ def find_session(
         if ":" not in line:
             raise CredentialsError(f"{path} does not hold user:password on its first line")
         return line
-    places = ", ".join(map(str, candidates))
-    raise CredentialsError(f"No credentials: give --user, or put user:password into {places}")
+    files = ", ".join(map(str, candidates))
+    raise CredentialsError(f"No credentials: give --user, or put user:password into {files}")
 
 
 def files_with(environ: Mapping[str, str], session: str) -> list[Path]:
     """Return the readable one_auth files that hold the ``user:password`` in ``session``."""
     named = [Path(environ["ONE_AUTH"])] if environ.get("ONE_AUTH") else []
     matching = []
-    for path in dict.fromkeys([*named, *_places(environ, "one_auth")]):
+    for path in dict.fromkeys([*named, *places(environ, "one_auth")]):
         with suppress(OSError):
             if textfiles.first_line(textfiles.read_text(path)) == session:
                 matching.append(path)
@@ -73,7 +73,7 @@ def find_endpoint(environ: Mapping[str, str], *, endpoint: str | None = None) ->
         return endpoint
     if environ.get("ONE_XMLRPC"):
         return environ["ONE_XMLRPC"]
-    for path in _places(environ, "one_endpoint"):
+    for path in places(environ, "one_endpoint"):
         try:
             text = textfiles.first_line(textfiles.read_text(path))
         except textfiles.NotText as error:
@@ -111,7 +111,7 @@ def has_local_tls(environ: Mapping[str, str]) -> bool:
         return False
 
 
-def _places(environ: Mapping[str, str], name: str) -> list[Path]:
+def places(environ: Mapping[str, str], name: str) -> list[Path]:
     """Return the paths at which to look for the file ``name``: in ``~/.one``, then system-wide."""
     home = environ.get("HOME")
     own = [Path(home) / ".one" / name] if home else []

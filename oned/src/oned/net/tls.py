@@ -21,6 +21,7 @@ from typing import IO, Any
 
 import structlog
 from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
 
 from oned.agent import pem
 from oned.background import Supervisor, until_tick
@@ -57,6 +58,7 @@ class Material:
         fingerprint: SHA-256 of the certificate.
         authorities: SHA-256 of each trusted CA; empty if the system's CAs are used.
         issuer: of the known CAs that the certificate depends on, the one that expires first.
+        authorities_pem: the certificates of ``authorities``, and nothing else that their file has.
     """
 
     server: ssl.SSLContext
@@ -66,6 +68,7 @@ class Material:
     not_after: datetime
     authorities: tuple[str, ...]
     issuer: x509.Certificate | None = None
+    authorities_pem: bytes = b""
 
 
 class Renewable(ssl.SSLContext):
@@ -133,6 +136,11 @@ class Certificates:
             },
             "refused": bool(self._refused),
         }
+
+    @property
+    def authorities_pem(self) -> bytes:
+        """The trusted CAs' certificates; empty if the system's CAs are used."""
+        return self._material.authorities_pem
 
     def has_expired(self) -> bool:
         """Whether the certificate in use has expired, by this machine's clock."""
@@ -354,6 +362,7 @@ def _material(
         not_after=certificate.not_valid_after_utc,
         authorities=tuple(map(pki.fingerprint, authorities)),
         issuer=_first_to_expire(certificate, authorities, chain),
+        authorities_pem=b"".join(ca.public_bytes(Encoding.PEM) for ca in authorities),
     )
 
 

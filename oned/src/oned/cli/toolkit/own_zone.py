@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from oned.agent.trust import client_context
+from oned.cli import authorities
 from oned.cli.client import Client, ClientError
 from oned.cli.credentials import DEFAULT_ENDPOINT, pod_endpoint
 from oned.cli.settings import default_path, server_variables, settings
@@ -118,10 +119,11 @@ def _local(usual: Client, config: Config) -> Client:
     """Return a client for this machine's server, with the login and timeout of ``usual``.
 
     If API_TLS names no CA, the TLS context of ``usual`` is reused, and changed to skip the host
-    name check.
+    name check. A saved CA is not: it is trusted only for its own endpoint.
     """
     local = local_client(config, usual.session)
-    if config.api_tls and not config.api_tls.authority and usual.context:
+    is_saved = not os.environ.get("ONE_CERT_DIR") and authorities.saved(os.environ, usual.endpoint)
+    if config.api_tls and not config.api_tls.authority and usual.context and not is_saved:
         usual.context.check_hostname = False  # as in ``local_client``, but with the user's CAs
         local = replace(local, context=usual.context)
     return replace(local, timeout_seconds=usual.timeout_seconds)

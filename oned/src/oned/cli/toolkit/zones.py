@@ -5,12 +5,23 @@ from __future__ import annotations
 import json
 import os
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from oned.cli.client import ApiError, ClientError, UnknownMethodError, client_from_environment
+from oned import textfiles
+from oned.cli import authorities
+from oned.cli.client import (
+    ApiError,
+    Client,
+    ClientError,
+    UnknownMethodError,
+    UntrustedError,
+    client_from_environment,
+)
 from oned.cli.toolkit.resource import ZONE, CommandError, Resource
 from oned.cli.toolkit.session import Session
+from oned.constants import AUTHORITIES_PATH
 from oned.model.calls.failures import FailureKind
 
 if TYPE_CHECKING:
@@ -78,6 +89,48 @@ def find(session: Session, text: str) -> Listed:
     return zone
 
 
+def client_at(client: Client, endpoint: str) -> Client:
+    """Return a client for the same user in another zone, which has CAs of its own.
+
+    Raises:
+        ClientError: those CAs cannot be read.
+    """
+    if endpoint == client.endpoint:
+        return client
+    return replace(client_from_environment(os.environ, endpoint, client.session), origin=client)
+
+
+def distrust(client: Client) -> UntrustedError | None:
+    """Return the error if no CA of ``client`` has issued its endpoint's certificate, else None."""
+    if not client.endpoint.startswith("https:"):
+        return None
+    quick = client.at(client.endpoint, timeout_seconds=ANSWER_SECONDS)
+    try:
+        with quick.answer("GET", AUTHORITIES_PATH, None, {}) as response:
+            response.close()
+    except UntrustedError as error:
+        return error
+    except ClientError:
+        pass  # It may be down.
+    return None
+
+
+def borrows_authorities(session: Session, zone: Listed) -> bool:
+    """Return True if ``zone`` is the session's own, and its ENDPOINT needs the session's saved CAs.
+
+    That happens if ``onezone connect`` was given another name of the zone.
+    """
+    if not authorities.saved(os.environ, session.client.endpoint):
+        return False
+    if authorities.saved(os.environ, zone.endpoint):
+        return False
+    try:
+        is_own = (answering(session.within(ANSWER_SECONDS)) or 0) == zone.oid
+    except ClientError:
+        return False
+    return is_own and bool(distrust(client_at(session.client, zone.endpoint)))
+
+
 def enter(session: Session, zone: Listed) -> Session:
     """Return a session of the same user with ``zone``, even if that zone does not answer.
 
@@ -86,6 +139,8 @@ def enter(session: Session, zone: Listed) -> Session:
             standalone zone with the ID 0 is not detected.
     """
     client = client_from_environment(os.environ, zone.endpoint, session.client.session)
+    if borrows_authorities(session, zone):
+        client = replace(client, context=session.client.context)
     there = Session(lambda: client, verbose=session.verbose)
     reached = None
     with suppress(ClientError):  # Commands that show a zone's trouble must still reach it.
@@ -117,8 +172,50 @@ def identify_in(session: Session, zone_text: str, resource: Resource, text: str)
 
 
 def directory() -> Path:
-    """Return ``~/.one``, which holds the files one_endpoint and one_zones."""
+    """Return ``~/.one``, which holds one_endpoint, one_zones and the saved CAs."""
     return Path(os.environ.get("HOME", "/")) / ".one"
+
+
+def saved_endpoint() -> str:
+    """Return the URL in ``~/.one/one_endpoint``, or "" if there is none."""
+    try:
+        return textfiles.first_line(textfiles.read_text(directory() / "one_endpoint"))
+    except OSError:
+        return ""
+
+
+def save_endpoint(endpoint: str) -> Path:
+    """Write ``~/.one/one_endpoint``, which OpenNebula's own CLI reads too, and return its path."""
+    return _save(directory() / "one_endpoint", f"{endpoint}\n")
+
+
+def save_authorities(endpoint: str, pem: str) -> Path | None:
+    """Make ``pem`` the only CAs that verify ``endpoint``, and return their file.
+
+    An empty ``pem`` deletes the file instead, so that the system's CAs count.
+    """
+    if not (name := authorities.saved_name(endpoint)):
+        return None
+    if pem:
+        return _save(directory() / name, pem)
+    (directory() / name).unlink(missing_ok=True)
+    return None
+
+
+def _save(path: Path, text: str) -> Path:
+    """Replace a file below ``~/.one`` atomically and return its path, or raise ``CommandError``."""
+    target = Path(os.path.realpath(path))
+    temporary = target.with_name(f".{target.name}.{os.getpid()}")
+    try:
+        directory().mkdir(mode=0o700, exist_ok=True)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        temporary.write_text(text, encoding="utf-8")
+        temporary.replace(target)
+    except OSError as error:
+        with suppress(OSError):
+            temporary.unlink()
+        raise CommandError(f"{path} cannot be written: {error.strerror}") from None
+    return path
 
 
 def remember(session: Session) -> bool:

@@ -5,7 +5,8 @@ zones copy the users and groups of a master zone. An *impairment* is a fault tha
 less fit to lead.
 
 Continue with ``commands``, which has the commands about servers, and adds those of the other
-modules. ``survey`` asks the servers for their status.
+modules. ``survey`` asks the servers for their status. ``connecting`` sets up a client, after
+``first_contact`` has verified the zone.
 """
 
 from __future__ import annotations

@@ -15,6 +15,7 @@ from oned.cli.client import ApiError
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.programs.onezone import survey
 from oned.cli.terminal import echo
+from oned.cli.toolkit import zones
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError, document_options
 from oned.cli.toolkit.session import Session
@@ -103,7 +104,7 @@ def _enter(session: Session, zoneid: str | None) -> tuple[Session, int]:
     if wanted is None or wanted == own:
         return session, own
     endpoint = session.zone_endpoint(str(wanted))
-    client = session.client.at(endpoint, timeout_seconds=session.client.timeout_seconds)
+    client = zones.client_at(session.client, endpoint)
     other = Session(lambda: client)
     if (reached := _zone_id(other)) != wanted:
         raise CommandError(f"The ENDPOINT of zone {wanted}, {endpoint}, belongs to zone {reached}.")

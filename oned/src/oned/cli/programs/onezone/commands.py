@@ -16,13 +16,14 @@ from typing import TYPE_CHECKING
 
 import click
 
-from oned.cli.client import ApiError, Client, ClientError
+from oned.cli.client import ApiError, Client, ClientError, UntrustedError
 from oned.cli.command import argument
 from oned.cli.programs.onezone import PROGRAM, SILENT, survey, zone_advice
 from oned.cli.programs.onezone.activation import activate
 from oned.cli.programs.onezone.audit import audit
 from oned.cli.programs.onezone.check import check
 from oned.cli.programs.onezone.clock import clock_accept
+from oned.cli.programs.onezone.connecting import connect
 from oned.cli.programs.onezone.credentials import protect_credentials
 from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.keys import adopt_key
@@ -97,12 +98,16 @@ def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
         STATE is fetched only from a zone that has an endpoint and is known not to be the session's.
         None means that the listed value stands.
         """
+        client = session.client
+        state = None
         if own not in (None, zone.oid) and zone.has_endpoint:
-            if (state := _state_of(session, zone)) == SILENT:
+            try:
+                client = zones.client_at(client, endpoint)
+            except ClientError:
+                return UNKNOWN, SILENT
+            if (state := _state_of(client, zone)) == SILENT:
                 return UNKNOWN, state
-        else:
-            state = None
-        return raft_status(session.client, endpoint).get("FEDLOG_INDEX", UNKNOWN), state
+        return raft_status(client, endpoint).get("FEDLOG_INDEX", UNKNOWN), state
 
     with ThreadPoolExecutor(survey.STATUS_CALLS_AT_ONCE) as pool:
         answers = list(pool.map(ask, entries, endpoints))
@@ -114,13 +119,16 @@ def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
             element.text = state
 
 
-def _state_of(session: Session, zone: zones.Listed) -> str:
+def _state_of(client: Client, zone: zones.Listed) -> str:
     """Ask a zone for its own STATE, which any user may do. Return ``SILENT`` if that fails."""
-    client = session.client.at(zone.endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
-    there = Session(lambda: client)
-    with suppress(ClientError):
+    there = Session(lambda: client).within(STATUS_TIMEOUT_SECONDS)
+    try:
         if zones.answering(there) == zone.oid:
             return there.document("one.zone.info", zone.oid).findtext("STATE", SILENT)
+    except UntrustedError as error:
+        echo(f"Warning: {error}", err=True)
+    except ClientError:
+        pass
     return SILENT
 
 
@@ -132,15 +140,16 @@ def _add_server_status(session: Session, shown: Sequence[_Element]) -> None:
     SERVER_POOL are first replaced with that zone's own.
     """
     for zone in shown:
-        first = survey.ask(session.client, session.client.endpoint)
+        client = session.client
+        first = survey.ask(client, client.endpoint)
         status = first.status
         own = status.get("ZONE_ID", "0")
         if status.get("FEDLOG_INDEX", "-1") != "-1" and zone.findtext("ID") != own:
             echo(f"This is another zone of the federation. Commands go to zone {own}.", err=True)
-            first = _fetch_servers(session.client, zone)
+            client, first = _fetch_servers(client, zone)
             status = first.status
         servers = zone.findall("SERVER_POOL/SERVER")
-        answers = survey.ask_all(session.client, _endpoints(servers))
+        answers = survey.ask_all(client, _endpoints(servers))
         _add_answers(servers, answers)
         if views := survey.views([first, *answers]):
             _add_fitness(zone, outlook.combine(views))
@@ -396,6 +405,7 @@ def migrations(session: Session, zoneid: str) -> None:
 onezone.add_command(activate)
 onezone.add_command(adopt_key)
 onezone.add_command(check)
+onezone.add_command(connect)
 onezone.add_command(federation)
 onezone.add_command(clock_accept)
 onezone.add_command(reclaim)
@@ -465,11 +475,11 @@ def raft_status(client: Client, endpoint: str) -> dict[str, str]:
     return survey.ask(client, endpoint, fitness=False).status
 
 
-def _fetch_servers(client: Client, zone: _Element) -> survey.Answer:
+def _fetch_servers(client: Client, zone: _Element) -> tuple[Client, survey.Answer]:
     """Replace STATE and SERVER_POOL in another zone's XML with what that zone reports.
 
-    Returns the status of the server at that zone's endpoint. If the zone cannot be asked, a warning
-    is printed and the answer is empty.
+    Returns a client for that zone, and the status of the server at its endpoint. If the zone cannot
+    be asked, a warning is printed, and the result is ``client`` with an empty answer.
     """
     listed = zones.Listed.of(zone)
     try:
@@ -477,11 +487,11 @@ def _fetch_servers(client: Client, zone: _Element) -> survey.Answer:
         reported = other.document("one.zone.info", listed.oid)
     except (ClientError, CommandError) as error:
         echo(f"Its servers and state are unknown: {error}", err=True)
-        return survey.Answer()
+        return client, survey.Answer()
     for name in ("STATE", "SERVER_POOL"):
         if (old := zone.find(name)) is not None and (new := reported.find(name)) is not None:
             zone.replace(old, new)
-    return survey.ask(client, listed.endpoint)
+    return other.client, survey.ask(other.client, listed.endpoint)
 
 
 def _endpoints(servers: Sequence[_Element]) -> list[str]:

@@ -9,6 +9,8 @@ from contextlib import suppress
 
 import click
 
+from oned import textfiles
+from oned.cli import authorities
 from oned.cli.client import ClientError
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.terminal import echo
@@ -20,7 +22,9 @@ from oned.cli.toolkit.session import Session
 
 @click.command(cls=ResourceCommand, name="set")
 @argument("zoneid")
-@click.option("-k", "--keep", is_flag=True, help="Print a line for the shell, write no file")
+@click.option(
+    "-k", "--keep", is_flag=True, help="Print a line for the shell, leave one_endpoint alone"
+)
 @connected
 def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
     """Make a zone the target of the commands: write ~/.one/one_endpoint.
@@ -31,19 +35,28 @@ def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
     if not keep:
         _require_effect(session, zone, zoneid)
     there = zones.enter(session, zone)
+    _keep_trust(session)
+    if error := zones.distrust(there.client):
+        echo(f"Warning: {error}", err=True)
     if keep:
         escaped = re.sub(r'["$`\\]', r"\\\g<0>", zone.endpoint)
         echo(f'export ONE_XMLRPC="{escaped}"')
         return
-    path = zones.directory() / "one_endpoint"
-    try:
-        path.parent.mkdir(mode=0o700, exist_ok=True)
-        path.write_text(f"{zone.endpoint}\n", encoding="utf-8")
-    except OSError as error:
-        raise CommandError(f"{path} cannot be written: {error.strerror}") from None
+    path = zones.save_endpoint(zone.endpoint)
     if not zones.remember(there):
         zones.remember(session)
     echo(f'Endpoint changed to "{zone.endpoint}" in {path}')
+
+
+def _keep_trust(session: Session) -> None:
+    """Save the current zone's CAs for its ENDPOINT too if needed, so that the user can return."""
+    if not (path := authorities.saved(os.environ, session.client.endpoint)):
+        return
+    with suppress(ClientError, CommandError):
+        quick = session.within(zones.ANSWER_SECONDS)
+        own = zones.find(quick, str(zones.answering(quick) or 0))
+        if zones.borrows_authorities(session, own):
+            zones.save_authorities(own.endpoint, textfiles.read_text(path))
 
 
 def _require_effect(session: Session, zone: zones.Listed, typed: str) -> None:
