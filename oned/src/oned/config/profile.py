@@ -6,9 +6,13 @@ lacks. The operator has its own copy; tests compare both with docs/development/c
 
 from __future__ import annotations
 
+import ipaddress
 from collections.abc import Mapping
 from enum import StrEnum
 from types import MappingProxyType
+
+from oned.config.settings import Config
+from oned.template import with_attributes
 
 
 class Protection(StrEnum):
@@ -36,3 +40,29 @@ RECOVERY_KEY = "recovery.key"
 
 It waits there for a person to take it away, and never gets into a backup or to another server.
 """
+
+
+def has_retention(config: Config) -> bool:
+    """Return True if somebody has chosen a RETENTION, even one that keeps everything.
+
+    The line of the shipped oned.conf, in which all three items are 0, is nobody's choice.
+    """
+    items = config.attributes.vector("RETENTION")
+    return items is not None and dict(items) != dict.fromkeys(RETENTION, "0")
+
+
+def with_retention(text: str) -> str:
+    """Return the oned.conf ``text`` with the profile's RETENTION. Raises ``TemplateError``."""
+    items = ", ".join(f"{name} = {days}" for name, days in RETENTION.items())
+    return with_attributes(text, f"RETENTION = [ {items} ]", ["RETENTION"])
+
+
+def is_on_loopback(config: Config) -> bool:
+    """Return True if no other machine can reach the API.
+
+    Such a zone is a trial, which needs neither HTTPS nor a schedule of backups.
+    """
+    try:
+        return ipaddress.ip_address(config.listen_address).is_loopback
+    except ValueError:
+        return config.listen_address.lower() == "localhost"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from oned.fitness import problems
+from oned.fitness import problems, production
 from oned.fitness.choice import EVERYTHING
 from oned.fitness.impairments import DATABASE, listed
 from oned.fitness.overview import Overview, Server, State
@@ -28,6 +28,11 @@ def standing(*views: Overview) -> list[Concern]:
     One server's view is enough. Further views add the problems of servers that the first cannot
     reach.
     """
+    return production.fold(gather(*views))
+
+
+def gather(*views: Overview) -> list[Concern]:
+    """Return what ``standing`` does, but with each protection that the zone lacks on its own."""
     zone = combine(views)
     concerns: list[Concern] = []
     for server in zone.servers:

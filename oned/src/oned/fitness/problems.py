@@ -357,22 +357,30 @@ RESTORE_DIFFERS = Problem(
     "Run 'onezone reclaim'. It shows the differences, and asks before it takes them in.",
 )
 
-UNSEALED = Problem(
-    "unsealed",
+NOT_PRODUCTION = Problem(
+    "not_production",
     Severity.NOTICE,
     Subject.ZONE,
-    "A server has no sealing key, so its backups alone cannot bring the zone back",
-    "Run 'onedb seal --new-key FILE' on the CA's server, then 'oned pki renew' on the others."
-    " On Kubernetes, run 'kubectl onezone seal'.",
+    "The zone lacks a protection of the production profile",
+    "Run 'oned harden' as root on each server, the CA's server first. On Kubernetes, set"
+    " 'spec.profile: Production'. For a local zone, run 'oned zone harden'.",
 )
 
-PLAIN_CREDENTIALS = Problem(
-    "plain_credentials",
+RECOVERY_KEY = Problem(
+    "recovery_key",
     Severity.NOTICE,
     Subject.ZONE,
-    "Credentials are not protected at rest, so a copy of the database is enough to log in",
-    "Run 'onezone protect-credentials', or set spec.protectCredentials on Kubernetes. Read"
-    " docs/how-to/protect-credentials.md first.",
+    "A server still has the recovery key, as recovery.key beside its oned.conf",
+    "Store a copy away from the servers and their backups, and delete the file.",
+)
+
+BACKUPS_LOCAL = Problem(
+    "backups_local",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "The nightly backups are only on the servers' own disks, and `not_production` is not listed",
+    "Set ONE_BACKUPS in /etc/one/oned.env to a directory on a network file system. Or copy the"
+    " backups with a daily job that ends with 'touch /var/lib/one/nightly-backup.copied'.",
 )
 
 ARCHIVE = Problem(
@@ -474,6 +482,51 @@ ENDPOINT = Problem(
     "The zone's ENDPOINT names HTTP, but its servers serve only HTTPS",
     "Change it with 'onezone update'.",
     failover=True,
+)
+
+# --- what a zone may lack; ``production`` lists these as one notice ----------------------------
+
+PLAIN_HTTP = Problem(
+    "plain_http",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "A server accepts plain HTTP beyond loopback, even if only through API_TLS/ALLOW_HTTP",
+    "Enable HTTPS: see docs/how-to/tls.md.",
+)
+
+UNSEALED = Problem(
+    "unsealed",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "A server has no sealing key, so its backups alone cannot bring the zone back",
+    "Run 'onedb seal --new-key FILE' on the CA's server, then 'oned pki renew' on the others."
+    " On Kubernetes, run 'kubectl onezone seal'.",
+)
+
+PLAIN_CREDENTIALS = Problem(
+    "plain_credentials",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "Credentials are not protected at rest, so a copy of the database is enough to log in",
+    "Run 'onezone protect-credentials', or set spec.protectCredentials on Kubernetes. Read"
+    " docs/how-to/protect-credentials.md first.",
+)
+
+NO_BACKUPS = Problem(
+    "no_backups",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "No server has taken a nightly backup, and no schedule has been reported. A standby, a local"
+    " zone and a zone on loopback need none",
+    "Schedule backups: see docs/how-to/back-up-a-zone.md.",
+)
+
+NO_RETENTION = Problem(
+    "no_retention",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "A server's oned.conf has no RETENTION, or on bare metal the shipped one with three zeros",
+    "Set RETENTION. To keep everything, write 'RETENTION = [ DONE_VM_DAYS = 0 ]'.",
 )
 
 # --- objects ----------------------------------------------------------------------------------

@@ -18,7 +18,7 @@ from typing import Any
 import msgspec
 
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, StorageError
-from oned.fitness import outlook
+from oned.fitness import outlook, production
 from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, Reader, encode
 from oned.node.admission import Admission
@@ -532,9 +532,11 @@ class Node:
     def report(self) -> dict[str, Any]:
         """Return ``/status``: see docs/reference/admin-api.md."""
         overview = self.overview()
+        concerns = outlook.gather(overview)
         return self._report.of_all() | {
             "fitness": msgspec.to_builtins(overview),
-            "problems": msgspec.to_builtins(outlook.standing(overview)),
+            "problems": msgspec.to_builtins(production.fold(concerns)),
+            "lacks": msgspec.to_builtins(production.lacks(concerns)),
             "time": int(self.sources.wall()),
         }
 

@@ -123,9 +123,8 @@ class DemoExamples(DemoCloud):
     def _add_history(self) -> str | None:
         """Create example VMs and events, so that the console has some history to show.
 
-        The users dana and erik each get a VM. dana powers off erik's, and erik schedules a snapshot
-        of it, which will fail. Returns a message while that VM is not yet powered off, and None
-        when done.
+        The users dana and erik each get a VM. dana powers off erik's. Returns a message while that
+        VM is not yet powered off, and None when done.
         """
         for name, owner in _VMS.items():
             if self.find("vm", name) is None:
@@ -137,7 +136,4 @@ class DemoExamples(DemoCloud):
             self._as("dana").call("one.vm.action", "poweroff", oid)
         if state_of(vm) is not State.POWEROFF:
             return f"VM {oid} is {state_of(vm).name}; see: onevm show {oid}"
-        if vm.find("TEMPLATE/SCHED_ACTION") is None:
-            action = 'SCHED_ACTION = [ACTION = snapshot-create, TIME = "+1"]'
-            self._as("erik").call("one.vm.schedadd", oid, action)
         return None

@@ -5,6 +5,7 @@ D is the zone's directory:
 D/<name>/oned.conf   written once; edit it and start the server again
 D/<name>/peers/      its certificate and key
 D/<name>/tls/        certificate and key of its API, if that speaks https
+D/<name>/sealing/    its sealing key, if it seals backups
 D/<name>/var/        its database
 D/<name>/oned.log    its log, appended to by each start
 """

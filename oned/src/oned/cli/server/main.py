@@ -496,6 +496,19 @@ def zone_up(
     )
 
 
+@zone.command("harden")
+@_directory_option
+def zone_harden(directory: Path) -> None:
+    """Give a zone a retention, sealed backups and protected credentials.
+
+    Its servers restart, one at a time. The recovery key is left in the directory, as recovery.key.
+    Old records are then purged, and the protection of credentials cannot be undone.
+    """
+    from oned.cli.server import local_commands  # noqa: PLC0415
+
+    local_commands.harden(directory)
+
+
 @zone.command("down")
 @_directory_option
 def zone_down(directory: Path) -> None:

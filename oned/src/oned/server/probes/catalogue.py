@@ -8,8 +8,9 @@ from oned.api.server import ApiServer
 from oned.config import Config, Environment
 from oned.fitness.probe import Probe
 from oned.leader_hooks.runner import HookRunner
+from oned.model.tables.entry import Reader
 from oned.node import Node
-from oned.server.probes import machine
+from oned.server.probes import machine, production
 from oned.server.probes.address import Address
 from oned.server.probes.api_port import ApiPort
 from oned.server.probes.backups import Backups
@@ -47,6 +48,11 @@ def build(
     def has_peers() -> bool:
         return not config.federation.solo and len(node.core.configuration.members) > 1
 
+    def tables() -> Reader | None:
+        """Return the zone's tables, or None while this server has none that it can read."""
+        return node.reader if node.core.initialised and is_readable() else None
+
+    step = production.step(config, environment)
     scripts = environment.var / "remotes" / "hooks"
     cleartext = Cleartext(node.sources.now)
     api.on_cleartext = cleartext.note
@@ -76,7 +82,8 @@ def build(
         ),
         VmRecords(api.changes.services.observed),
         Restore(lambda: node.reader if is_readable() else None),
-        Sealing(config.path),
-        Credentials(lambda: node.reader if node.core.initialised and is_readable() else None),
+        Sealing(config.path, step),
+        Credentials(tables, step),
+        production.Production(config, environment, tables),
         MySQLCopy(node.store.mirror),
     ]

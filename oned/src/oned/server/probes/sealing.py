@@ -17,11 +17,15 @@ PAUSE_SECONDS = 2.0
 
 
 class Sealing(Probe[None]):
-    """Looks for the sealing key. A damaged one shows as a failed backup."""
+    """Looks for the sealing key. A damaged one shows as a failed backup.
+
+    ``step`` is the remedy that fits the installation.
+    """
 
     name = "sealing"
 
-    def __init__(self, config_path: Path) -> None:
+    def __init__(self, config_path: Path, step: str = "") -> None:
+        self._step = step
         self._keyring = Keyring.of(config_path)
         self._background: Background[bool] = Background()
         self._seals: bool | None = None
@@ -35,6 +39,4 @@ class Sealing(Probe[None]):
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
         """Yield a finding if the last check found no sealing key."""
         if self._seals is False:
-            yield UNSEALED.found(
-                "Not every server seals its backups, so they lack the zone's keys and settings"
-            )
+            yield UNSEALED.found("Not every server seals its backups", remedy=self._step)

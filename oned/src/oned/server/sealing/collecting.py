@@ -3,7 +3,7 @@
 A file that cannot be read is listed as left out, and fails no backup.
 
 A symbolic link is stored as the file that it points to, which a new machine may lack. A server's
-own peer key is never collected.
+own peer key is never collected, nor is the recovery key.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import stat
 from collections.abc import Collection
 from pathlib import Path
 
-from oned.config import environment_file
+from oned.config import environment_file, profile
 from oned.config.reader import DEFAULT_PATH
 from oned.net.pki.files import resolved
 from oned.server import stored_settings
@@ -52,6 +52,7 @@ class Collector:
         self._user, self._group = machine.owner()
         self._room = BYTES_MAX
         self._entries = 0
+        self._recovery_key = os.path.realpath(machine.etc / profile.RECOVERY_KEY)
 
     def add_authority(self, directory: Path) -> None:
         """Add the files in the CA's directory to ``files``, if the CA's key is readable.
@@ -112,11 +113,11 @@ class Collector:
         """Add a file to ``files`` as ``name``, or a directory's tree.
 
         A tree's ``skipped`` paths and the names that match ``_SKIPPED`` are ignored. So is a
-        missing path, or a name that was added before. Other failures are recorded in ``left_out``,
-        and missing permissions also in ``denied``.
+        missing path, a name that was added before, and the recovery key or a link to it. Other
+        failures are recorded in ``left_out``, and missing permissions also in ``denied``.
         """
         self._entries += 1
-        if name in self.files:
+        if name in self.files or os.path.realpath(path) == self._recovery_key:
             return
         if not name.isprintable() or name.count("/") > DEPTH_MAX:
             self.left_out[ascii(name)] = "its name is not printable, or it is nested too deeply"

@@ -1,0 +1,110 @@
+"""Gives a local zone the protections of the production profile that apply on loopback.
+
+These are a retention, sealed backups and protected credentials. The recovery key is left in the
+zone's directory, outside those of the servers.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+
+from oned import textfiles
+from oned.cli.client import ClientError
+from oned.cli.server.local_server import LocalServer, load_server
+from oned.cli.server.local_zone import POLL_SECONDS, WAIT_SECONDS, LocalZone, Status, zone_id
+from oned.cli.toolkit.outages import is_outage
+from oned.config import load_environment, profile
+from oned.fitness.problems import PLAIN_CREDENTIALS
+from oned.server.sealing import deposits
+from oned.server.sealing.layout import Layout
+from oned.storage.sealed.keys import Keyring, RecoveryKey, SealingKey
+from oned.template import with_attributes
+
+
+def write_files(zone: LocalZone) -> None:
+    """Give each server a retention and the sealing key, unless it has them.
+
+    What one server has goes to the others. A running server needs a restart.
+    """
+    key = _sealing_key(zone) or _recovery_key(zone.directory).sealing_keys()[0]
+    chosen = _chosen_retention(zone) or profile.with_retention("")
+    for name in zone.servers:
+        _complete(zone, name, key, chosen)
+
+
+def inherit(zone: LocalZone) -> None:
+    """Give the servers that have never started the retention and sealing key of the others."""
+    for name in zone.servers.keys() - zone.entries.keys():
+        _complete(zone, name, _sealing_key(zone), _chosen_retention(zone))
+
+
+def _complete(zone: LocalZone, name: str, key: SealingKey | None, chosen: str) -> None:
+    """Give a server ``key`` and the RETENTION in the text ``chosen``, if it has none of its own."""
+    server = zone.servers[name]
+    if chosen and not profile.has_retention(server.config):
+        path = server.config.path
+        text = with_attributes(textfiles.read_text(path), chosen, ["RETENTION"])
+        path.write_text(text, encoding="utf-8")
+        server = zone.servers[name] = load_server(server.directory)
+    if key and not _keyring(server).seals():
+        variables = server.environment(auth_file=zone.auth_file, zone_endpoint="", bootstrap="")
+        machine = Layout(server.config, load_environment(server.config, variables))
+        deposits.turn_on(machine, key, zone.directory / "authority")
+
+
+def _keyring(server: LocalServer) -> Keyring:
+    return Keyring.of(server.config.path)
+
+
+def _sealing_key(zone: LocalZone) -> SealingKey | None:
+    """Return the key of the first server that seals its backups, or None."""
+    keyrings = map(_keyring, zone.servers.values())
+    return next((keyring.sealing_key() for keyring in keyrings if keyring.seals()), None)
+
+
+def _chosen_retention(zone: LocalZone) -> str:
+    """Return the oned.conf of the first server that has a retention, or ""."""
+    configs = (server.config for server in zone.servers.values())
+    return next((textfiles.read_text(it.path) for it in configs if profile.has_retention(it)), "")
+
+
+def _recovery_key(directory: Path) -> RecoveryKey:
+    """Read the recovery key in a zone's directory, after creating it if there is none."""
+    path = directory / profile.RECOVERY_KEY
+    if not path.exists():
+        with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "w") as file:
+            file.write(RecoveryKey.generate().text())
+    return RecoveryKey.read(path)
+
+
+def protect_credentials(zone: LocalZone) -> None:
+    """Begin the conversion of the running zone's credentials, unless that has been done.
+
+    Raises:
+        ClientError: the zone refuses, or stays unavailable.
+    """
+    deadline = time.monotonic() + WAIT_SECONDS
+    while True:
+        leader, status = zone.wait_for_leader()
+        try:
+            client = zone.client(zone.servers[leader].endpoint)
+            client.call("one.zone.protectcredentials", zone_id(status))
+        except ClientError as error:  # A server that has just started must first check its key.
+            if not is_outage(error) or time.monotonic() > deadline:
+                raise
+            time.sleep(POLL_SECONDS)
+        else:
+            return
+
+
+def wait_until_protected(zone: LocalZone) -> None:
+    """Wait until no server lists unprotected credentials any more. Raises ``ServerFailed``."""
+
+    def is_protected(status: Status) -> bool:
+        lacks = {lack["name"] for lack in status.get("lacks", ())}
+        return status["credentials"] == "protected" and PLAIN_CREDENTIALS.name not in lacks
+
+    for name in zone.servers:
+        zone.wait(name, "done converting credentials", is_protected)
