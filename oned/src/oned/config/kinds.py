@@ -286,6 +286,24 @@ class HostPort:
 
 
 @dataclass(frozen=True, slots=True)
+class Hosts:
+    """Up to ``MOST`` host names or addresses, separated by commas or blanks."""
+
+    MOST: ClassVar[int] = 32
+
+    def parse(self, text: str) -> tuple[str, ...]:
+        """Parse the list into lower case, and drop duplicates and the final dot of a name."""
+        words = (word.removesuffix(".") for word in text.lower().replace(",", " ").split())
+        hosts = tuple(dict.fromkeys(words))
+        if len(hosts) > self.MOST or not all(is_host(host) and "%" not in host for host in hosts):
+            raise ValueError(f"up to {self.MOST} host names or addresses, such as one.example.org")
+        return hosts
+
+    def format(self, value: tuple[str, ...]) -> str:
+        return " ".join(value)
+
+
+@dataclass(frozen=True, slots=True)
 class HostPorts:
     """Up to ``MOST`` of ``host:port``, separated by commas or blanks."""
 

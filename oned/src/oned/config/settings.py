@@ -228,6 +228,7 @@ class ApiTlsSettings:
             None.
         allows_http: the port serves plain HTTP as well, while a zone changes its protocol.
         hsts_seconds: how long browsers are told to use only HTTPS; 0 sends no such header.
+        names: further names and addresses of the zone, for the certificates that its CA issues.
     """
 
     certificate: Path = per_server(
@@ -237,6 +238,7 @@ class ApiTlsSettings:
     authority: Path | None = per_server(single("CA", kinds.OptionalPath(), None))
     allows_http: bool = lenient("ALLOW_HTTP", types.BOOLEAN, False)
     hsts_seconds: int = lenient("HSTS_MAX_AGE", types.Integer(0), 0)
+    names: tuple[str, ...] = lenient("NAMES", kinds.Hosts(), ())
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ Begin with ``daemon``, which runs the process, and ``assembly``, which wires its
 - Rebuilds: ``forced_bootstrap``, ``restoring``, ``later_data`` and ``survivors``
 - Copied or rolled-back data: ``copy_detection``, ``original_probe``, ``compat`` and ``reverts``
 - ``enrolment`` joins servers and renews certificates, and ``moves`` changes their addresses
+- ``installation`` checks a new server's machine, and fits oned.conf to it
 - ``archiver`` writes the log's archive, and ``standby`` replays another zone's
 - ``sealing`` collects and restores the keys and settings in encrypted backups
 - ``admin_reset`` restores oneadmin's login

@@ -5,7 +5,10 @@ machine, for trials and tests. A *solo* server runs without replication. A *seal
 encrypted and signed, and includes the zone's keys and settings. Begin with ``main``.
 
 main          the commands of ``oned``
-enrolment     ``join``, ``setup``, ``pki serve`` and ``pki renew``
+bootstrapping ``bootstrap``; ``joining``, ``inviting`` and ``hardening`` are alike
+protecting    the steps of the production profile that these share
+units         the package's systemd units
+enrolment     ``setup``, ``pki serve`` and ``pki renew``
 rotating      ``pki rotate``
 draining      ``drain``
 leading       ``while-leading``

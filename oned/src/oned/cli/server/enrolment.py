@@ -9,22 +9,17 @@ from __future__ import annotations
 import asyncio
 import os
 import re
-import shutil
-import subprocess
 import sys
-import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-import click
 from cryptography import x509
 
 from oned import private
-from oned.cli.server.draining import show_command
+from oned.cli.server import joining
 from oned.cli.settings import settings
-from oned.cli.terminal import echo, read_stdin_line
-from oned.cli.toolkit.own_zone import local_status
+from oned.cli.terminal import echo
 from oned.config import Config, Environment
 from oned.constants import CA_PORT
 from oned.errors import JoinError, OnedError
@@ -32,22 +27,17 @@ from oned.fitness.conditions import AUTHORITY_DAYS
 from oned.net.endpoint import located
 from oned.net.pki import AUTHORITY_KEY
 from oned.net.pki.validation import ROTATE_ADVICE
-from oned.server.enrolment import first_server, issuer, joining, renewal, returning
+from oned.server.enrolment import first_server, issuer, renewal, returning
 from oned.server.enrolment.calls import Address
 from oned.server.enrolment.first_server import Step
-from oned.server.enrolment.tokens import Token
 from oned.server.enrolment.zone import Zone
+from oned.server.installation.choices import Choices
 from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout
 from oned.telemetry import logs
 from oned.telemetry.destinations import Descriptor
 from oned.telemetry.log_queue import LogQueue
 
-UNIT = "opennebula.service"
-CAUGHT_UP_SECONDS = 120.0
-"""How long to wait for a new server to catch up. A large database continues afterwards."""
-
-_POLL_SECONDS = 0.5
 _PORT_MAX = 65535
 
 
@@ -66,42 +56,11 @@ def address(text: str) -> Address:
     return Address(host.strip("[]"), int(port))
 
 
-def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
-    """Join this machine to a zone through the CA's server at ``place``, with a token from stdin.
-
-    This writes the machine's certificates, credentials, oned.conf and hook scripts. ``force`` gives
-    up a zone that the machine already has. With ``start``, the systemd unit is enabled and
-    restarted if it exists, and this waits for the server to catch up. With both, the unit is
-    stopped first.
-    """
-    where = address(place)
-    is_typed = sys.stdin.isatty()
-    text = click.prompt("Token", hide_input=True) if is_typed else read_stdin_line()
-    token = Token.parse(text)
-    if force and start:
-        systemctl("stop", UNIT)
-    server = joining.join(where, token, config_path, os.environ, force=force)
-    for path in server.kept:
-        echo(f"Kept: {path}")
-    for line in server.left_out:
-        echo(f"Hook scripts that were not copied: {line}", err=True)
-    if server.config.api_tls is not None:
-        renewal.renew(
-            server.config,
-            server.environment,
-            renewal.There(where, server.config.peer.directory, server.name),
-        )
-    echo(f"This machine is {server.name}. Its settings: {server.config.path}")
-    if not (start and systemctl("enable", UNIT) and systemctl("restart", UNIT)):
-        echo("Start it with: oned serve")
-        return
-    if _votes(server.config, server.name):
-        echo(f"It has copied the database, and votes. See: {show_command(server.config.admin)}")
-    else:  # It may not know its zone's ID yet.
-        echo(
-            "It is running, and has not caught up with the leader yet. Watch it with"
-            " 'onezone show' on the leader, and see its log if it stays behind"
-        )
+def join(
+    place: str, config_path: Path, *, force: bool, start: bool, choices: Choices | None = None
+) -> None:
+    """Join this machine to a zone through the CA's server at ``place``: see ``joining.join``."""
+    joining.join(address(place), config_path, choices or Choices(), force=force, start=start)
 
 
 def setup(config: Config, environment: Environment, authority: Path) -> None:
@@ -187,34 +146,3 @@ def renew(
     end = x509.load_pem_x509_certificate(source.authorities()).not_valid_after_utc
     if end - datetime.now(UTC) < timedelta(days=AUTHORITY_DAYS):
         echo(f"Warning: the zone's CA expires on {end:%Y-%m-%d}. {ROTATE_ADVICE}", err=True)
-
-
-def systemctl(verb: str, unit: str) -> bool:
-    """Run ``systemctl VERB UNIT`` and return True, or return False without systemd or that unit.
-
-    Raises:
-        JoinError: the command failed.
-    """
-    program = shutil.which("systemctl")
-    if program is None or not Path("/run/systemd/system").exists():
-        return False
-    known = subprocess.run([program, "cat", unit], capture_output=True, check=False)  # noqa: S603
-    if known.returncode:
-        return False
-    done = subprocess.run(  # noqa: S603
-        [program, verb, unit], capture_output=True, text=True, check=False
-    )
-    if done.returncode:
-        raise JoinError(f"systemctl {verb} {unit}: {done.stderr.strip()}")
-    return True
-
-
-def _votes(config: Config, name: str) -> bool:
-    """Wait until the local server ``name`` is a voter. Return False after ``CAUGHT_UP_SECONDS``."""
-    deadline = time.monotonic() + CAUGHT_UP_SECONDS
-    while time.monotonic() < deadline:
-        members = local_status(config.admin).get("members", [])
-        if any(member["name"] == name and member["voter"] for member in members):
-            return True
-        time.sleep(_POLL_SECONDS)
-    return False

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 import click
@@ -214,21 +215,167 @@ def setup(config_path: Path) -> None:
     enrolment.setup(*settings(config_path), _default_ca())
 
 
+_CHECKS = ("ports", "interface", "address", "clock", "disk", "release")
+
+
+def _machine_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options of a new server, which override what is found on its machine."""
+    for option in (
+        click.option(
+            "--ignore",
+            "ignored",
+            multiple=True,
+            type=click.Choice(_CHECKS),
+            help="Only warn if this check fails; may be repeated",
+        ),
+        click.option("--interface", metavar="NAME", help="The interface for the floating IP"),
+        click.option(
+            "--address",
+            "own_address",
+            metavar="ADDRESS",
+            help="This machine's address, for the other servers",
+        ),
+        click.option("--name", metavar="NAME", help="This server's name (default: the host name)"),
+    ):
+        command = option(command)
+    return command
+
+
+@oned.command()
+@click.argument("floating_ip")
+@config_option
+@click.option(
+    "--servers",
+    type=click.IntRange(1, 9),
+    default=3,
+    show_default=True,
+    metavar="N",
+    help="How many servers the zone will have",
+)
+@click.option(
+    "--dns-name",
+    "dns_names",
+    multiple=True,
+    metavar="NAME",
+    help="A DNS name of the floating IP, for the certificates; may be repeated",
+)
+@_machine_options
+def bootstrap(
+    *,
+    floating_ip: str,
+    config_path: Path,
+    servers: int,
+    dns_names: tuple[str, ...],
+    name: str | None,
+    own_address: str | None,
+    interface: str | None,
+    ignored: tuple[str, ...],
+) -> None:
+    """Make this machine the first server of a new zone that is ready for production.
+
+    FLOATING_IP is an unused address in the servers' network, which the leader will hold. The zone
+    gets HTTPS, protected credentials, sealed nightly backups and a retention.
+
+    The command first checks the machine, and changes nothing if a check fails. It ends with the
+    command for the other machines. It is safe to repeat.
+    """
+    from oned.cli.server import bootstrapping  # noqa: PLC0415
+    from oned.server.installation.choices import Choices  # noqa: PLC0415
+
+    choices = Choices(name, own_address, interface, ignored)
+    bootstrapping.bootstrap(floating_ip, config_path, choices, dns_names, servers)
+
+
 @oned.command()
 @click.argument("address")
 @config_option
 @click.option("--force", is_flag=True, help="Give up a zone that this machine has; it is kept")
 @click.option("--no-start", is_flag=True, help="Do not start the server")
-def join(address: str, config_path: Path, *, force: bool, no_start: bool) -> None:
+@_machine_options
+def join(
+    address: str,
+    config_path: Path,
+    *,
+    force: bool,
+    no_start: bool,
+    name: str | None = None,
+    own_address: str | None = None,
+    interface: str | None = None,
+    ignored: tuple[str, ...] = (),
+) -> None:
     """Make this machine a server of a zone.
 
-    "onezone server-add" prints the whole command: ADDRESS is the server that has the zone's CA, and
-    a token is read from standard input. The machine gets a certificate, credentials, oned.conf and
-    the hook scripts from there, and its data from the leader.
+    "oned bootstrap" and "oned invite" print the whole command: ADDRESS is the server that has the
+    zone's CA, and a token is read from standard input. The machine is checked first. It then gets
+    certificates, credentials, oned.conf and the hook scripts from there, and its data from the
+    leader. It is safe to repeat.
+
+    With a token of "onezone server-add", the server's name and address are those given there.
     """
     from oned.cli.server import enrolment  # noqa: PLC0415
+    from oned.server.installation.choices import Choices  # noqa: PLC0415
 
-    enrolment.join(address, config_path, force=force, start=not no_start)
+    choices = Choices(name, own_address, interface, ignored)
+    enrolment.join(address, config_path, force=force, start=not no_start, choices=choices)
+
+
+@oned.command()
+@config_option
+@click.option(
+    "--servers",
+    type=click.IntRange(1, 8),
+    metavar="N",
+    help="How many machines it admits (default: what a zone of three lacks, or one)",
+)
+@click.option(
+    "--valid-for",
+    metavar="TIME",
+    help="How long it works, such as 10min or 2d; at most a week (default: 1h)",
+)
+@click.option(
+    "--recovery-key",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="First bring the zone's CA to this server, because its own is lost",
+)
+@click.option("--revoke", is_flag=True, help="Revoke all tokens instead")
+def invite(
+    config_path: Path,
+    servers: int | None,
+    valid_for: str | None,
+    recovery_key: Path | None,
+    *,
+    revoke: bool,
+) -> None:
+    """Print the command that joins further machines to this zone, with a new token.
+
+    Run it as root on the server that has the zone's CA, which is the first one. Whoever has the
+    token gets full control of the zone.
+    """
+    if revoke and (servers or valid_for or recovery_key):
+        raise click.UsageError("--revoke takes no other option")
+    from oned.cli.server import inviting  # noqa: PLC0415
+
+    if revoke:
+        inviting.revoke(config_path)
+    else:
+        inviting.invite(config_path, servers, valid_for, recovery_key)
+
+
+@oned.command()
+@config_option
+@click.option("--https-only", is_flag=True, help="Also turn plain HTTP off")
+@click.option("--confirm", is_flag=True, help="Make the changes without asking")
+def harden(config_path: Path, *, https_only: bool, confirm: bool) -> None:
+    """Give a running zone the protections that "oned bootstrap" gives a new one.
+
+    Run it as root on each server, the CA's server first. It shows what it will change, and asks.
+    It adds sealed backups, protected credentials, a retention, and HTTPS beside HTTP. When all
+    clients use HTTPS, repeat it on each server with --https-only.
+    """
+    from oned.cli.server import hardening  # noqa: PLC0415
+
+    hardening.harden(config_path, https_only=https_only, confirm=confirm)
 
 
 @oned.command()

@@ -5,11 +5,14 @@ nor any other machine has to read it. That service is the *CA's port*, or *issue
 ``joining`` for the client's side, and ``issuer`` for the CA's.
 
 - ``tokens``: the join token, with a secret and the CA's fingerprint
-- ``invitations``: pending joins, stored beside the CA's key
+- ``invitations``: pending joins of named servers, stored beside the CA's key
+- ``open_invitations``: the same for a number of machines that choose their own names
 - ``issuer``: the CA's port, which joins machines and renews certificates
 - ``zone``: the settings, credentials and certificates that this port hands out
 - ``calls`` and ``messages``: the client and the format of that port
 - ``joining``: a new machine installs what it receives
+- ``applying``: with an open invitation, it first checks itself, and adapts the settings
+- ``lost_authority``: recovers the CA on another server, with the recovery key
 - ``hook_scripts``: reads and installs the copy of ``remotes/hooks``
 - ``renewal``: renews certificates before they expire, or after a CA rotation
 - ``returning``: does so at the start of a server that has missed its renewal

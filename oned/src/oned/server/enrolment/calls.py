@@ -83,6 +83,23 @@ def call(
         raise JoinError(f"{address} answered something else than a certificate: {error}") from None
 
 
+def get_offer(
+    address: Address, context: ssl.SSLContext, question: messages.OfferRequest
+) -> messages.Offer | None:
+    """Ask what a token would admit; None if it names its server, as all of release 0.6 do.
+
+    Raise ``JoinError`` as ``call`` does.
+    """
+    try:
+        text = _exchange(address, context, "POST", messages.OFFER, msgspec.json.encode(question))
+        offer: messages.Offer | None = msgspec.json.decode(text, type=messages.Offer | None)
+    except _Unknown:
+        return None
+    except msgspec.MsgspecError as error:
+        raise JoinError(f"{address} answered something else than an offer: {error}") from None
+    return offer
+
+
 def get_authorities(address: Address, context: ssl.SSLContext) -> bytes:
     """Fetch the zone's trusted CAs (PEM), the issuing one first.
 

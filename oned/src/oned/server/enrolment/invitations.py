@@ -76,6 +76,17 @@ class Invitations:
                 return used
         return None
 
+    def has(self, secret: str, now: float) -> bool:
+        """Return True if a valid invitation has the secret with this SHA-256."""
+        return any(hmac.compare_digest(each.secret, secret) for each in self._valid(now))
+
+    def revoke_all(self, now: float) -> int:
+        """Delete all invitations, and return how many were valid."""
+        valid = list(self._valid(now))
+        for invitation in valid:
+            self._place(invitation.server).unlink(missing_ok=True)
+        return len(valid)
+
     def _valid(self, now: float) -> Iterator[Invitation]:
         """Yield the valid invitations, and delete those that have expired or date from the
         future.

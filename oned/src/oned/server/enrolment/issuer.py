@@ -7,10 +7,11 @@ wrong tokens are limited. The port's own certificate is of a kind that no server
 from __future__ import annotations
 
 import asyncio
+import re
 import signal
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 
 import msgspec
 import structlog
@@ -18,17 +19,22 @@ from aiohttp import web
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from oned import __version__
 from oned.api.logins.throttle import Guesses, network_of
+from oned.constants import SERVER_NAME
 from oned.errors import ConfigError, OnedError, PeerError
 from oned.net import pki, tls
 from oned.net.listener import Listener
 from oned.net.pki import ssh, successions
 from oned.net.pki.issuing import why_not_issuing
 from oned.net.pki.latest_keys import LatestKeys
+from oned.server import identity
 from oned.server.enrolment import hook_scripts, messages
 from oned.server.enrolment.invitations import Invitations
+from oned.server.enrolment.open_invitations import Applicant, OpenInvitations, refusal
 from oned.server.enrolment.tokens import digest
-from oned.server.enrolment.zone import Zone, check_clock
+from oned.server.enrolment.zone import Zone, api_hosts, check_clock
+from oned.server.installation import network
 from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout
 
@@ -55,6 +61,7 @@ class Issuer:
         self._zone = zone
         self._clock = clock
         self._invitations = Invitations(zone.authority)
+        self._open = OpenInvitations(zone.authority)
         self._guesses = Guesses()
 
     def application(self) -> web.Application:
@@ -65,6 +72,8 @@ class Issuer:
                 web.get(messages.AUTHORITY, self._get_authority),
                 web.get(messages.SEALING, self._get_sealing),
                 web.post(messages.JOIN, self._join),
+                web.post(messages.OFFER, self._offer),
+                web.post(messages.ADMIT, self._admit),
                 web.post(messages.CERTIFICATE, self._certify),
                 web.get(messages.SUCCESSIONS, self._get_successions),
                 web.post(messages.RETURN, self._readmit),
@@ -140,37 +149,114 @@ class Issuer:
         A wrong token gets status 403, and too many from one network get 429.
         """
         asked = await _read(request, messages.JoinRequest)
-        who = network_of(request.remote or "").encode()
         now = self._clock()
-        if self._guesses.pause(who, b"", now):
-            raise web.HTTPTooManyRequests(text="too many wrong tokens: try again in 10 seconds")
+        secret = digest(asked.secret)
+        self._require_patience(request)
+        if self._open.find(secret):
+            raise web.HTTPForbidden(
+                text=f"this machine has an earlier release than the zone: install {__version__}"
+            )
         check_clock(self._zone.database)
         key = _requested_key(asked.request)
-        invitation = self._invitations.redeem(digest(asked.secret), pki.key_fingerprint(key), now)
+        invitation = self._invitations.redeem(secret, pki.key_fingerprint(key), now)
         if invitation is None:
-            count = self._guesses.wrong(who, now)
-            _log.warning("a token was refused", address=request.remote, in_a_row=count)
-            raise web.HTTPForbidden(
-                text="the token is unknown, has expired or was used: 'onezone server-invite' on"
-                " this server prints a new one"
+            self._refuse_token(request)
+        return _answer(self._welcome(request, invitation.server, invitation.hosts, key))
+
+    async def _offer(self, request: web.Request) -> web.Response:
+        """Respond with what a machine needs to check itself, if its token would admit it.
+
+        The answer is null for a token that names its server, and so is redeemed by ``_join``.
+        """
+        asked = await _read(request, messages.OfferRequest)
+        now = self._clock()
+        secret = digest(asked.secret)
+        zone = self._zone
+        self._require_patience(request)
+        if (invitation := self._open.find(secret)) is None:
+            if not self._invitations.has(secret, now):
+                self._refuse_token(request)
+            return _answer(None)
+        members = identity.members(zone.environment)
+        if reason := refusal(invitation, asked.applicant, members, now):
+            raise web.HTTPForbidden(text=reason)
+        if (own := members.named(zone.environment.server_name)) is None:
+            raise web.HTTPServiceUnavailable(text="the CA's server is no member of the zone")
+        return _answer(
+            messages.Offer(
+                release=__version__,
+                time=now,
+                settings=zone.settings(),
+                etc=str(zone.config.path.parent),
+                endpoint=own.endpoint,
+                zone_id=identity.zone_id(zone.database),
             )
+        )
+
+    async def _admit(self, request: web.Request) -> web.Response:
+        """Give a machine a seat of an open invitation, and respond as ``_join`` does.
+
+        The machine then adds itself to the zone, so a join that fails leaves no member behind.
+        """
+        asked = await _read(request, messages.AdmitRequest)
+        secret = digest(asked.secret)
+        zone = self._zone
+        self._require_patience(request)
+        if self._open.find(secret) is None:
+            self._refuse_token(request)
+        own = (asked.host, *asked.api_hosts[: network.HOSTS_MAX])
+        if not (re.fullmatch(SERVER_NAME, asked.name) and all(map(network.is_certifiable, own))):
+            raise web.HTTPBadRequest(text="the machine's name or one of its addresses is invalid")
+        check_clock(zone.database)
+        key = _requested_key(asked.request)
+        api_key = _requested_key(asked.api_request)
+        authority = pki.load_authority(zone.authority)
+        if reason := why_not_issuing(authority):
+            raise web.HTTPServiceUnavailable(text=reason)
+        applicant = Applicant(asked.name, asked.host, pki.key_fingerprint(key))
+        members = identity.members(zone.environment)
+        if reason := self._open.admit(secret, applicant, members, self._clock()):
+            raise web.HTTPForbidden(text=reason)
+        hosts = api_hosts(zone.config, zone.database, own)
+        certificate = pki.sign_api(authority, hosts=hosts, key=api_key).decode()
+        joined = self._welcome(request, asked.name, (asked.host,), key)
+        return _answer(msgspec.structs.replace(joined, api_certificate=certificate))
+
+    def _require_patience(self, request: web.Request) -> None:
+        """Raise HTTP 429 while the client's network must pause after too many wrong tokens."""
+        if self._guesses.pause(network_of(request.remote or "").encode(), b"", self._clock()):
+            raise web.HTTPTooManyRequests(text="too many wrong tokens: try again in 10 seconds")
+
+    def _refuse_token(self, request: web.Request) -> NoReturn:
+        """Count and log a wrong token, and raise HTTP 403."""
+        count = self._guesses.wrong(network_of(request.remote or "").encode(), self._clock())
+        _log.warning("a token was refused", address=request.remote, in_a_row=count)
+        raise web.HTTPForbidden(
+            text="the token is unknown, has expired or was used: 'oned invite' on that server"
+            " prints a new one"
+        )
+
+    def _welcome(
+        self,
+        request: web.Request,
+        name: str,
+        hosts: tuple[str, ...],
+        key: ec.EllipticCurvePublicKey,
+    ) -> messages.Joined:
+        """Issue and record the certificate of the new server ``name``, and add the zone's files."""
         authority = pki.load_authority(self._zone.authority)
-        name = invitation.server
-        hosts = invitation.hosts
         certificate = pki.sign_server(authority, name, hosts=hosts, key=key)
         self._zone.note_issued(name, certificate)
         _log.info("a server joins", joining=name, address=request.remote)
-        return _answer(
-            messages.Joined(
-                server=name,
-                certificate=certificate.decode(),
-                authorities=authority.trusted_pem.decode(),
-                settings=self._zone.settings(),
-                credentials=self._zone.credentials(),
-                ssh=ssh.read(self._zone.environment.ssh_directory),
-                scripts=hook_scripts.read(self._zone.environment.var),
-                sealing=self._sealing_files(),
-            )
+        return messages.Joined(
+            server=name,
+            certificate=certificate.decode(),
+            authorities=authority.trusted_pem.decode(),
+            settings=self._zone.settings(),
+            credentials=self._zone.credentials(),
+            ssh=ssh.read(self._zone.environment.ssh_directory),
+            scripts=hook_scripts.read(self._zone.environment.var),
+            sealing=self._sealing_files(),
         )
 
     async def _certify(self, request: web.Request) -> web.Response:

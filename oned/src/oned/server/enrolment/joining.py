@@ -7,16 +7,19 @@ interrupted join can be repeated with the same token.
 from __future__ import annotations
 
 import os
+import ssl
 import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from cryptography import x509
 from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned import private
-from oned.config import Config, Environment, load_environment, parse_config
+from oned.config import ApiTlsSettings, Config, Environment, load_environment, parse_config
 from oned.errors import JoinError
 from oned.net import pki
 from oned.net.pki import ssh
@@ -69,43 +72,85 @@ def join(
     Raises:
         OnedError: the join failed. Nothing was changed, or it can be repeated.
     """
-    if path.parent.exists() and not os.access(path.parent, os.W_OK):
-        raise JoinError(f"{path.parent} cannot be written: run 'oned join' as root")
+    require_writable(path, "join")
     authority = calls.find_authority(address, token.authority)
     database = load_environment(Config(), environ).var / "one.db"
-    has_other = _has_other_zone(database, pki.zone_of(authority))
-    if has_other and not force:
-        raise JoinError(
-            f"this machine has a zone of its own, in {database}. To give it up, stop oned and"
-            " repeat the command with --force: the database is kept under another name"
-        )
-    pending = path.with_name(PENDING_KEY)
-    if not pending.exists():
-        write(pending, key_pem(pki.create_key()), PRIVATE)
-    request = pki.create_request(load_key(pending))
-    trusted = authority.public_bytes(serialization.Encoding.PEM).decode()
+    has_other = require_no_other_zone(database, authority, force=force)
+    request = pki.create_request(pending_key(path))
     joined = calls.call(
         address,
-        calls.trusting(trusted),
+        trusting(authority),
         messages.JOIN,
         messages.JoinRequest(token.secret.hex(), request),
         messages.Joined,
     )
-    own_name = _own_name(database)
-    if own_name not in {"", joined.server} and not (has_other or force):
-        pending.unlink()
+    name = own_name(database)
+    if name not in {"", joined.server} and not (has_other or force):
+        path.with_name(PENDING_KEY).unlink()
         raise JoinError(
-            f"this machine is {own_name}, the token is for {joined.server}: nothing was changed."
+            f"this machine is {name}, the token is for {joined.server}: nothing was changed."
             f" Type the command on the machine of {joined.server}, with a new token: 'onezone"
             f" server-invite 0 {joined.server}' prints it"
         )
+    return settle(joined, authority, path, environ)
+
+
+def require_writable(path: Path, command: str) -> None:
+    """Raise ``JoinError`` unless ``oned COMMAND`` may write beside the oned.conf at ``path``."""
+    folder = next(each for each in path.absolute().parents if each.exists())
+    if not os.access(folder, os.W_OK):
+        raise JoinError(f"{path.parent} cannot be written: run 'oned {command}' as root")
+
+
+def require_no_other_zone(database: Path, authority: x509.Certificate, *, force: bool) -> bool:
+    """Return whether ``database`` is of another zone than the CA, which needs ``force``."""
+    has_other = _has_other_zone(database, pki.zone_of(authority))
+    if has_other and not force:
+        raise JoinError(
+            f"this machine has a zone of its own, in the database {database}. To give it up, stop"
+            " oned and repeat the command with --force: the database is kept under another name"
+        )
+    return has_other
+
+
+def pending_key(
+    path: Path, present: ec.EllipticCurvePrivateKey | None = None
+) -> ec.EllipticCurvePrivateKey:
+    """Return the key of the join in progress, after saving ``present`` or a new one if needed."""
+    pending = path.with_name(PENDING_KEY)
+    if not pending.exists():
+        write(pending, key_pem(present or pki.create_key()), PRIVATE)
+    return load_key(pending)
+
+
+def trusting(authority: x509.Certificate) -> ssl.SSLContext:
+    """Return a client context for the CA's port that trusts only ``authority``."""
+    return calls.trusting(authority.public_bytes(serialization.Encoding.PEM).decode())
+
+
+def settle(
+    joined: messages.Joined, authority: x509.Certificate, path: Path, environ: Mapping[str, str]
+) -> Server:
+    """Install what the CA sent, with oned.conf at ``path``. Another zone's files are put aside."""
+    zone_uuid = pki.zone_of(authority)
+    database = load_environment(Config(), environ).var / "one.db"
     config = parse_config(joined.settings, path=path, environ=environ)
-    kept = [_put_database_aside(database)] if has_other else []
-    kept += _retire_other_authority(config, pki.zone_of(authority))
+    kept = [_put_database_aside(database)] if _has_other_zone(database, zone_uuid) else []
+    kept += _retire_other_authority(config, zone_uuid)
     _forget_lost_database(database)
-    kept += _install(joined, config, load_environment(config, environ), pending)
+    kept += _install(joined, config, load_environment(config, environ), path.with_name(PENDING_KEY))
     environment = identity.named(config, load_environment(config, environ))
     return Server(joined.server, config, environment, tuple(kept), _left_out(joined))
+
+
+def install_api_certificate(
+    files: ApiTlsSettings, key: ec.EllipticCurvePrivateKey, certificate: bytes, authorities: bytes
+) -> None:
+    """Write the API's key, its CAs and its certificate (PEM) to where oned.conf names them."""
+    write(files.key, key_pem(key), PRIVATE)
+    if files.authority:
+        write(files.authority, authorities, PUBLIC)
+    write(files.certificate, certificate, PUBLIC)
 
 
 def _left_out(joined: messages.Joined) -> tuple[str, ...]:
@@ -120,7 +165,7 @@ def _has_other_zone(database: Path, zone_uuid: str) -> bool:
     return owner is not None and owner.state.zone_uuid != zone_uuid
 
 
-def _own_name(database: Path) -> str:
+def own_name(database: Path) -> str:
     """Return this server's name according to its database, or ""."""
     owner = identity.read(database)
     return "" if owner is None else owner.name

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from oned.server.enrolment.hook_scripts import Scripts
+from oned.server.enrolment.open_invitations import Applicant
 
 JOIN = "/join"
 CERTIFICATE = "/certificate"
@@ -12,6 +13,8 @@ AUTHORITY = "/ca.crt"
 SEALING = "/sealing"
 SUCCESSIONS = "/successions"
 RETURN = "/return"
+OFFER = "/offer"
+ADMIT = "/admit"
 
 
 class JoinRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -24,6 +27,56 @@ class JoinRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     secret: str
     request: str
+
+
+class OfferRequest(msgspec.Struct, frozen=True):
+    """A new machine asks what it would get for its token, which is not used up by that.
+
+    Attributes:
+        secret: the token's secret, in hex.
+    """
+
+    secret: str
+    applicant: Applicant
+
+
+class Offer(msgspec.Struct, frozen=True):
+    """What a machine with an open invitation needs to check itself, before it changes anything.
+
+    Attributes:
+        release: that of the CA's server.
+        time: that server's clock, in seconds since 1970.
+        settings: oned.conf.
+        etc: the directory of that file.
+        endpoint: that server's API.
+    """
+
+    release: str
+    time: float
+    settings: str
+    etc: str
+    endpoint: str
+    zone_id: int
+
+
+class AdmitRequest(msgspec.Struct, frozen=True):
+    """A new machine takes a seat of an open invitation.
+
+    Attributes:
+        secret: the token's secret, in hex.
+        name: the name that it wants in the zone.
+        host: its address, for the other servers.
+        request: a signing request (PEM) for its peer certificate.
+        api_request: the same for the API's certificate.
+        api_hosts: the machine's own names and addresses, for that certificate.
+    """
+
+    secret: str
+    name: str
+    host: str
+    request: str
+    api_request: str
+    api_hosts: tuple[str, ...]
 
 
 class CertificateRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -73,6 +126,7 @@ class Joined(msgspec.Struct, frozen=True):
         ssh: files of ``.ssh`` by name; optional.
         scripts: ``remotes/hooks``; None from a release that does not send it.
         sealing: files of the sealing folder by name; none unless the zone seals its backups.
+        api_certificate: PEM; only in the answer to an ``AdmitRequest``.
     """
 
     server: str
@@ -83,3 +137,4 @@ class Joined(msgspec.Struct, frozen=True):
     ssh: dict[str, bytes] = {}
     scripts: Scripts | None = None
     sealing: dict[str, bytes] = {}
+    api_certificate: str = ""

@@ -15,7 +15,7 @@ from typing import Self
 
 from oned.errors import JoinError
 
-_SECRET_BYTES = 16
+SECRET_BYTES = 16
 _FINGERPRINT_BYTES = 32
 
 
@@ -36,7 +36,7 @@ class Token:
         """Return a token with a new random secret, for the CA whose fingerprint is
         ``authority``.
         """
-        return cls(secrets.token_bytes(_SECRET_BYTES), authority)
+        return cls(secrets.token_bytes(SECRET_BYTES), authority)
 
     @classmethod
     def parse(cls, text: str) -> Self:
@@ -49,12 +49,12 @@ class Token:
             content = base64.urlsafe_b64decode(text.strip().encode("ascii"))
         except (UnicodeEncodeError, binascii.Error):
             content = b""
-        if len(content) != _SECRET_BYTES + _FINGERPRINT_BYTES:
+        if len(content) != SECRET_BYTES + _FINGERPRINT_BYTES:
             raise JoinError(
-                "this is no token: copy the whole line that 'onezone server-add' or 'onezone"
-                " server-invite' printed"
+                "this is no token: copy the whole line that 'oned bootstrap', 'oned invite' or"
+                " 'onezone server-add' printed"
             )
-        return cls(content[:_SECRET_BYTES], content[_SECRET_BYTES:].hex())
+        return cls(content[:SECRET_BYTES], content[SECRET_BYTES:].hex())
 
     def __str__(self) -> str:
         return base64.urlsafe_b64encode(self.secret + bytes.fromhex(self.authority)).decode()

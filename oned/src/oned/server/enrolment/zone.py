@@ -180,7 +180,8 @@ def api_hosts(config: Config, database: Path, own: tuple[str, ...]) -> tuple[str
     floating = [str(named.address.ip) for named in named_addresses(words)]
     public = urlsplit(identity.zone_endpoint(database)).hostname
     others = [host for host in (public, *floating) if host and host != "localhost"]
-    return tuple(dict.fromkeys((*own, *others)))
+    names = config.api_tls.names if config.api_tls else ()
+    return tuple(dict.fromkeys((*own, *others, *names)))
 
 
 def _credential(name: str, path: Path) -> str:

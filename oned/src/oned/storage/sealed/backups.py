@@ -108,16 +108,24 @@ def build_deposit(files: Mapping[str, File], key: SealingKey) -> bytes:
     return bytes(pyrage.encrypt(msgspec.json.encode(files), key.recipients()))
 
 
+def read_deposit(deposit: bytes, key: RecoveryKey) -> dict[str, File] | None:
+    """Decrypt the result of ``build_deposit``; None if it is damaged or for another key."""
+    import pyrage  # noqa: PLC0415
+
+    try:
+        return msgspec.json.decode(pyrage.decrypt(deposit, key.identities), type=dict[str, File])
+    except (pyrage.DecryptError, OSError, msgspec.MsgspecError):
+        return None
+
+
 def _open_deposit(manifest: Manifest, name: str, key: RecoveryKey) -> None:
     """Replace the deposit ``name`` in ``manifest.files`` with its decrypted files.
 
     Files already in the manifest are newer, and are kept. An unreadable deposit is recorded in
     ``manifest.left_out``.
     """
-    import pyrage  # noqa: PLC0415
-
-    try:
-        text = pyrage.decrypt(manifest.files.pop(name).content, key.identities)
-        manifest.files = msgspec.json.decode(text, type=dict[str, File]) | manifest.files
-    except (pyrage.DecryptError, OSError, msgspec.MsgspecError):
+    files = read_deposit(manifest.files.pop(name).content, key)
+    if files is None:
         manifest.left_out[name] = "it is damaged, or was encrypted to another recovery key"
+    else:
+        manifest.files = files | manifest.files

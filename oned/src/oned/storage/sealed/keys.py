@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from oned import textfiles
 from oned.errors import StorageError
+from oned.storage.engine import sync_path, translated
 
 FOLDER = "sealing"
 """Beside oned.conf, where only root can write: otherwise a server could choose the recipient."""
@@ -111,6 +112,20 @@ class RecoveryKey:
         return "# OneZone recovery key. With a sealed backup, it gives the whole zone.\n" + "".join(
             f"# public key: {identity.to_public()}\n{identity}\n" for identity in self.identities
         )
+
+    def save(self, path: Path) -> None:
+        """Write the key to a new file with mode 0600, and sync it; raises StorageError."""
+        try:
+            with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
+                file.write(self.text())
+            sync_path(path)
+            sync_path(path.parent)
+        except FileExistsError:
+            raise StorageError(
+                f"{path} exists, and is never overwritten. To use that key, give --recovery-key"
+            ) from None
+        except OSError as error:
+            raise translated(error, f"write the recovery key {path}") from error
 
     def sealing_keys(self) -> list[SealingKey]:
         """Derive one sealing key from each age private key in this recovery key, the current one

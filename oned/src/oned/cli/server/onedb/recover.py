@@ -11,10 +11,10 @@ from pathlib import Path
 
 import click
 
-from oned.cli.server.enrolment import UNIT, systemctl
 from oned.cli.server.main import config_option
 from oned.cli.server.onedb.group import force_option, onedb
 from oned.cli.server.onedb.restore import carry_out
+from oned.cli.server.units import UNIT, systemctl
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config.environment import DEFAULT_VAR

@@ -23,7 +23,6 @@ from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout
 from oned.server.sealing.replacements import Replacements
 from oned.storage import locations
-from oned.storage.engine import sync_path, translated
 from oned.storage.scratch import scratch_directory
 from oned.storage.sealed.backups import File
 from oned.storage.sealed.keys import Keyring, RecoveryKey
@@ -76,7 +75,7 @@ def seal(
             " that key, which you still need for the existing backups and archive"
         )
     if new_key:
-        _create_key_file(new_key, key)
+        key.save(new_key)
         echo(f"The recovery key is in {new_key}. Store it away from the servers and their backups.")
     authority = authority or machine.folders["ca"]
     deposits.turn_on(machine, sealing_key, authority)
@@ -89,21 +88,6 @@ def seal(
             " server, from which all others take their key.",
             err=True,
         )
-
-
-def _create_key_file(path: Path, key: RecoveryKey) -> None:
-    """Write the key to a new file with mode 0600, and sync it. An existing file is an error."""
-    try:
-        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-            file.write(key.text())
-        sync_path(path)
-        sync_path(path.parent)
-    except FileExistsError:
-        raise StorageError(
-            f"{path} exists, and is never overwritten. To use that key, give --recovery-key"
-        ) from None
-    except OSError as error:
-        raise translated(error, f"write the recovery key {path}") from error
 
 
 @onedb.command("unseal")

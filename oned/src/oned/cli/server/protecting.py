@@ -1,0 +1,92 @@
+"""The steps of the production profile that ``oned bootstrap``, ``join`` and ``harden`` share.
+
+Each can be repeated.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from oned.cli.client import Client
+from oned.cli.server import units
+from oned.cli.terminal import echo
+from oned.cli.toolkit import outages
+from oned.cli.toolkit.own_zone import local_client, local_status
+from oned.config import Config, profile
+from oned.errors import JoinError
+from oned.model.accounts.protection import State
+from oned.server.forced_bootstrap import read_credentials
+from oned.server.sealing import deposits
+from oned.server.sealing.layout import Layout
+from oned.storage.sealed.keys import Keyring, RecoveryKey
+
+WAIT_SECONDS = 120.0
+_POLL_SECONDS = 0.1
+
+
+def key_file(machine: Layout) -> Path:
+    """Return where a new recovery key waits to be taken away."""
+    return machine.etc / profile.RECOVERY_KEY
+
+
+def seal(machine: Layout) -> None:
+    """Unless this server seals its backups, create a recovery key, and seal them for it."""
+    if Keyring.of(machine.config.path).seals():
+        return
+    path = key_file(machine)
+    if not path.exists():
+        RecoveryKey.generate().save(path)
+    deposits.turn_on(machine, RecoveryKey.read(path).sealing_keys()[0], machine.folders["ca"])
+
+
+def login(machine: Layout) -> str:
+    """Return oneadmin's ``name:password``, from the server's one_auth."""
+    return ":".join(read_credentials(machine.environment.auth_file))
+
+
+def client(machine: Layout) -> Client:
+    """Return a client for this machine's server, as oneadmin."""
+    return local_client(machine.config, login(machine))
+
+
+def protect_credentials(machine: Layout) -> None:
+    """Have the running zone protect its credentials, and wait until they are converted."""
+    status = wait_until(machine.config, "serve", lambda status: status.get("serving"))
+    if status["credentials"] == State.PLAIN:
+        call = client(machine).call
+        outages.through_outages(lambda: call("one.zone.protectcredentials", status["zone_id"]))
+    wait_until(
+        machine.config,
+        "convert the credentials ('onezone migrations' shows the progress)",
+        lambda status: status.get("credentials") == State.PROTECTED,
+    )
+
+
+def back_up() -> None:
+    """Run the package's nightly backup now, which shows that it works. A failure is a warning."""
+    try:
+        units.systemctl("start", units.BACKUP_UNIT)
+    except JoinError:
+        echo("Warning: the first backup failed: see 'journalctl -u opennebula-backup'", err=True)
+
+
+def wait_until(
+    config: Config, what: str, condition: Callable[[Mapping[str, Any]], object]
+) -> Mapping[str, Any]:
+    """Return the local server's ``/status`` once it meets ``condition``.
+
+    Raises:
+        JoinError: it did not ``what`` within ``WAIT_SECONDS``.
+    """
+    deadline = time.monotonic() + WAIT_SECONDS
+    while not condition(status := local_status(config.admin)):
+        if time.monotonic() > deadline:
+            raise JoinError(
+                f"This server did not {what} within {WAIT_SECONDS:g} s. See its log, and repeat"
+                " this command to go on"
+            )
+        time.sleep(_POLL_SECONDS)
+    return status
