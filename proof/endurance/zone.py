@@ -41,6 +41,7 @@ ADMIN = [ PORT = {admin}, LISTEN_ADDRESS = "127.0.0.1" ]
 HM_MAD = [ ARGUMENTS = "-p {events} -b 127.0.0.1" ]
 API_TLS = [ CERTIFICATE = "{etc}/tls/tls.crt", KEY = "{etc}/tls/tls.key", CA = "{etc}/tls/ca.crt" ]
 RAFT = [ LOG_RETENTION = 1000 ]
+RETENTION = [ DONE_VM_DAYS = 0 ]
 """
 
 
@@ -174,14 +175,17 @@ class InstalledZone(Zone):
         """Return the text of each problem or notice that some server lists, by its name.
 
         ``flapping`` is left out, because the run itself keeps changing the leader.
+        ``not_production`` is replaced by its parts.
         """
         texts = {}
         for name, status in (await self.statuses()).items():
             if status is None:
                 texts["unreachable"] = f"{name} does not answer"
             else:
-                texts |= {problem["name"]: problem["text"] for problem in status["problems"]}
+                listed = [*status["problems"], *status.get("lacks", ())]
+                texts |= {problem["name"]: problem["text"] for problem in listed}
         texts.pop("flapping", None)
+        texts.pop("not_production", None)
         return texts
 
     async def wait_until_healthy(self, *tolerated: str) -> None:

@@ -113,6 +113,8 @@ def demo(ldap_conf, tmp_path_factory):
     for path in demo.directory.glob("*/oned.conf"):
         path.write_text(f'{path.read_text()}\nDEFAULT_AUTH=ldap\nLDAP_AUTH_CONF="{ldap_conf}"\n')
     try:
+        # Only a new demo is protected from the start.
+        demo.python("-m", "oned", "zone", "up", "--dir", str(demo.directory))
         demo.start()
         demo.run_vm("desktop", demo.add_tenant("early"), "GRAPHICS=[TYPE=VNC, PASSWD=sesame]")
         demo.call("user.update", find(demo, "user", "early"), IN_SUNSTONE, APPEND)

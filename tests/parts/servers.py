@@ -57,7 +57,7 @@ SERVERS = (
             *files("tests/oned/processes", "backup_verified usage_survives"),
             *files("tests/oned/processes", "upgrade_of_a_full_zone federation_of_old_data"),
             "tests/oned/processes/test_upgrade_from_the_last_release.py",
-            "tests/oned/processes/test_protection_of_copies.py",
+            *files("tests/oned/processes", "protection_of_copies production_notice"),
             "tests/oned/processes/test_switch_to_https.py",
             "tests/oned/server/enrolment/test_machines_join.py",
             "tests/operator/convergence/test_fixture_interruption.py",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.fitness import impairments
+from oned.fitness import impairments, production
 from oned.fitness.problems import ALL, Problem, Subject
 
 _HEAD = """\
@@ -25,17 +25,33 @@ _SECTIONS = {
     " no names. The console adds names and causes.\nTenants see only these problems, and only for"
     " the objects that they may see.",
 }
+_LACKS = """
+## What a zone may lack
+
+The one notice `not_production` lists these, and names
+[the step that adds them](../how-to/monitor.md#a-zone-that-is-not-ready-for-production). With
+`plain_http`, it also replaces the impairment `cleartext`, and concerns a failover while a server
+has that. Each keeps its series in `oned_problem`, and is in `lacks` of `/status`.
+
+| name | when it is listed | to add only this |
+|---|---|---|
+"""
 _COLUMNS = "| name | severity | failover | when it is listed | remedy |\n|---|---|---|---|---|\n"
 
 
 def build_problems() -> str:
-    """Return the page, with a table for each subject."""
-    declared = [problem for problem in ALL.values() if problem.name not in impairments.ALL]
+    """Return the page, with a table for each subject, and one for what a zone may lack."""
+    declared = [
+        problem
+        for problem in ALL.values()
+        if problem.name not in impairments.ALL and problem not in production.LACKS
+    ]
     page = _HEAD
     for subject, heading in _SECTIONS.items():
         rows = [_row(problem) for problem in declared if problem.subject is subject]
         page += f"\n{heading}\n\n{_COLUMNS}{''.join(rows)}"
-    return page
+    lacks = (f"| `{lack.name}` | {lack.when}. | {lack.remedy} |\n" for lack in production.LACKS)
+    return page + _LACKS + "".join(lacks)
 
 
 def _row(problem: Problem) -> str:

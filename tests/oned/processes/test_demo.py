@@ -17,6 +17,8 @@ from oned.cli.server.local_zone import LocalZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
+OF_A_BUSY_MACHINE = {"cpu", "disk_speed", "disk_space", "disks_slow"}
+
 
 @pytest.fixture
 def zone(tmp_path):
@@ -43,6 +45,8 @@ def test_vms_outlive_the_leader_and_a_second_run_only_repairs(zone):
 
     assert zone.load()
     before = dict(zone.entries)
+    for server in zone.servers.values():
+        assert {problem["name"] for problem in server.status()["problems"]} <= OF_A_BUSY_MACHINE
     assert paste("instantiate").strip() == "VM ID: 3"
     listed = paste("kill -9", "onevm list")
     assert sorted(re.findall(r"(demo-vm-\d) +runn", listed)) == list(VMS)

@@ -134,4 +134,4 @@ def test_an_import_is_protected_and_a_restore_has_its_backups_state(start, tmp_p
         protect(site)
         assert_protected(site)
     assert "Total errors found: 0" in site.run("onedb", "fsck")
-    assert "plain_credentials" not in site.run("onezone", "check")
+    assert "stored credentials" not in site.run("onezone", "check")

@@ -24,7 +24,7 @@ pytestmark = [
 
 SECONDS = 45
 OF_A_BUSY_MACHINE = {"cpu", "disk_speed", "disk_space"}
-UNRELATED = OF_A_BUSY_MACHINE | {"unsealed", "plain_credentials"}
+UNRELATED = OF_A_BUSY_MACHINE | {"not_production"}
 
 
 def command(endpoint, auth_file, *words, program="onezone"):

@@ -61,6 +61,15 @@ def test_files_that_settings_name_come_back_but_replace_nothing_outside(tmp_path
     assert not (old / "unrelated").exists()
 
 
+def test_the_recovery_key_is_neither_taken_nor_missed(tmp_path, monkeypatch):
+    monkeypatch.setenv("ONE_LOCATION", str(tmp_path))
+    machine = machine_with(tmp_path, {"etc/recovery.key": "secret", "etc/other.key": "other"})
+    (tmp_path / "etc/link").symlink_to("recovery.key")
+    manifest = deposits.build_manifest(machine)
+    assert set(manifest.files) == {"etc/oned.conf", "etc/other.key"}
+    assert not manifest.left_out
+
+
 def test_every_path_among_the_settings_is_accounted_for():
     def paths(settings):
         for field in fields(settings):
@@ -134,6 +143,7 @@ def test_oneadmins_backup_has_roots_files_which_return_to_root(packaged, tmp_pat
     old, new = packaged
     files = {"etc/oned.env": "SECRET=1\n", "var/.one/one_key": "key"}
     machine, key = machine_with(old, files), RecoveryKey.generate()
+    (old / "etc/recovery.key").touch(0o600)
     pki.create_authority(old / "etc/ca")
     for name, mode in {"etc/ca": 0o700, "etc/oned.env": 0o600, "etc/oned.conf": 0o644}.items():
         (old / name).chmod(mode)
@@ -149,6 +159,7 @@ def test_oneadmins_backup_has_roots_files_which_return_to_root(packaged, tmp_pat
     backups.seal(path, path, manifest, key.sealing_keys()[0])
     manifest = backups.unseal(path, path, key)
 
+    assert "etc/recovery.key" not in manifest.files
     with as_oneadmin(), pytest.raises(StorageError, match="as root"):
         install(manifest, new)
     assert not list(new.glob("*/*"))

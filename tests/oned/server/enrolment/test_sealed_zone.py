@@ -68,7 +68,8 @@ class Server(Machine):
             return {}
 
     def problems(self):
-        return {problem["name"] for problem in self.status()["problems"]}
+        status = self.status()
+        return {problem["name"] for problem in status["problems"] + status["lacks"]}
 
     def start(self):
         self.edit(r"127\.0\.0\.\d+", self.address)

@@ -37,6 +37,8 @@ def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
     """
     with local_commands.opened(directory) as zone:
         count = _start(zone, may_harden=True)
+        if (zone.directory / _IS_NEW).exists():
+            local_profile.protect_credentials(zone)
         echo("Setting up simulated hosts, a network, an image, a template and VMs")
         mark = zone.directory / _HAS_EXAMPLES
         is_due = examples and not mark.exists()
@@ -59,7 +61,7 @@ def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
 def _start(zone: LocalZone, *, may_harden: bool) -> int:
     """Create servers until the zone has at least three, start all, and return their number.
 
-    With ``may_harden``, a new zone gets the production profile, which ``_finish`` waits for.
+    With ``may_harden``, a new zone is marked as such, and gets a retention and a sealing key.
     """
     mark = zone.directory / _IS_NEW
     if may_harden and not zone.founded:
@@ -71,8 +73,6 @@ def _start(zone: LocalZone, *, may_harden: bool) -> int:
     else:
         local_profile.inherit(zone)
     local_commands.start_all(zone)
-    if mark.exists():
-        local_profile.protect_credentials(zone)
     return count
 
 
@@ -92,7 +92,7 @@ def _add_slave(master: LocalZone, directory: Path) -> None:
     with local_commands.opened(directory) as zone:
         if not zone.auth_file.exists():
             shutil.copy(master.auth_file, zone.auth_file)
-        # A protected zone that joins would protect the master too.
+        # The zone is like its master, from which it gets protected credentials when it joins.
         _start(zone, may_harden=master.wait_for_leader()[1].get("credentials") == "protected")
         if zone_id(zone.wait_for_leader()[1]) == ZONE_ID:
             echo(f"{directory.name} joins the federation")

@@ -104,7 +104,7 @@ def wait_until_protected(zone: LocalZone) -> None:
 
     def is_protected(status: Status) -> bool:
         lacks = {lack["name"] for lack in status.get("lacks", ())}
-        return status["credentials"] == "protected" and PLAIN_CREDENTIALS.name not in lacks
+        return status.get("credentials") == "protected" and PLAIN_CREDENTIALS.name not in lacks
 
     for name in zone.servers:
         zone.wait(name, "done converting credentials", is_protected)
