@@ -1,6 +1,6 @@
 """A full host: a virtual machine with Debian's kernel, systemd, libvirt and AppArmor.
 
-The manual's commands prepare it. The lab adds only what ``machine/setup`` does.
+The script of ``onehost prepare`` prepares it. The lab adds only what ``machine/setup`` does.
 """
 
 from __future__ import annotations
@@ -20,7 +20,6 @@ from lab.hostlab.layout import Layout
 from lab.hostlab.processes import LabError, run, succeeds
 
 MANUAL = SOURCE.parents[1] / "docs/how-to"
-FIRST_STEPS = "add-a-host.md#Prepare it"
 PACKAGES = (
     # what the manual asks for
     *(
@@ -147,7 +146,11 @@ class FullHost(Host):
         if not (self._seed / "started").exists() or not succeeds(*self.ssh("root"), "true"):
             return False
         if not (done := self._disk / "prepared").exists():
-            follow(self, FIRST_STEPS)
+            # Imported here: the lab's other commands also run without oned.
+            from oned.cli.programs.onehost.script import build_script  # noqa: PLC0415
+
+            key = (self._lab.ssh_directory / "id_ed25519.pub").read_text().split()
+            self.run("sh", "-s", user="root", stdin=build_script(" ".join(key[:2])))
             self.run(f"/shared/.machines/{self.name}/finish", user="root")
             done.touch()
         return super()._is_ready()

@@ -32,7 +32,9 @@ INPUT_GROUPS = {
         """agent/network/ resources/networks/ resources/secgroups/ resources/vrouters/
         resources/vms/network controller/firewalls.py controller/network_updater.py"""
     ),
-    "host-checks": _oned("agent/findings/ resources/checks/ controller/checker.py"),
+    "host-checks": _oned(
+        "agent/findings/ resources/checks/ resources/trust/ controller/checker.py"
+    ),
     "federation": _oned("federation/ resources/federation/ model/federation/"),
     "import": _oned("importing/ resources/vms/adoption"),
     "cli": _oned("cli/"),

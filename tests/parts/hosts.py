@@ -79,6 +79,14 @@ HOSTS = (
         inputs=("host-checks", "agent", "disks", "networks", "vms"),
     ),
     Part(
+        "host-prepare",
+        "`onehost prepare` on plain Debian with systemd, up to a guest; its script with dnf",
+        ("tests/preparing/",),
+        needs=("host lab", "Debian machines", "plain hosts", "ShellCheck"),
+        workers_per_cpu=1,
+        inputs=("host-checks", "agent", "cli"),
+    ),
+    Part(
         "moving-in",
         "adoption of guests in OpenNebula's layout, on files and on Ceph; the return to OpenNebula",
         (

@@ -28,6 +28,7 @@ PREPARATIONS = {
     "stand-ins": "-m lab.hostlab prepare-stand-ins",
     "Ansible": "-m lab.ansible",
     "Debian machines": "-m tests.hosts.debian",
+    "plain hosts": "-m tests.hosts.hypervisors",
     "registry": "-m lab.apt docker-registry skopeo",
     "cosign": "-m lab.conda cosign",
     "ShellCheck": "-m lab.apt shellcheck",

@@ -1,13 +1,13 @@
 """The judgement of facts that lab hosts cannot have."""
 
-from pathlib import Path
-
 import pytest
 
 from oned.agent.facets.bridges import Interface
+from oned.agent.facets.health import Account, Setup
 from oned.agent.findings import networks, readiness, setup
 from oned.agent.linux import fence_agents, programs
 from oned.agent.protocol import tpm_setup
+from oned.cli.programs.onehost.script import build_script
 
 UP = Interface("", "", 1500, is_up=True)
 
@@ -64,6 +64,14 @@ def test_a_password_is_removed_in_any_form(message):
     assert "hidden" not in fence_agents.censored(message, {"password": "it's   hidden"})
 
 
-def test_the_guide_has_the_rules_for_swtpm():
-    guide = Path(__file__).parents[3] / "docs/how-to/add-a-host.md"
-    assert "\n".join(tpm_setup.RULES) in guide.read_text()
+def test_the_script_has_the_rules_for_swtpm():
+    assert all(rule in build_script("ssh-ed25519 AAAA") for rule in tpm_setup.RULES)
+
+
+def test_enforcing_selinux_is_named_with_the_commands_of_the_script():
+    account = Account("oneadmin", "oneadmin", 1, 1, frozenset(), frozenset())
+    facts = Setup(account, "node", None, None, has_apparmor=False, guest_rules={})
+    assert not list(setup.hypervisor(facts, "kvm", "/"))
+    (finding,) = setup.hypervisor(facts._replace(is_selinux_enforcing=True), "kvm", "/")
+    for command in finding.partition("Run on the host: sudo ")[2].split(" && sudo "):
+        assert command in build_script("ssh-ed25519 AAAA")

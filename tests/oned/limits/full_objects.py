@@ -442,6 +442,7 @@ NOT_RUN = {
     "user.logout host.fenced": "They write one small row.",
     "user.enrollfactor user.checkcode user.spendcode user.resetfactor": "They edit one user.",
     "host.check": "It asks real hosts, and stores findings of a limited length.",
+    "host.scan host.introduce host.forget host.trust": "They ask real hosts, or write a small row.",
     "vm.backupcancel vm.retryexec vm.restore image.restore": (
         "They need a host's answer that dummy hosts do not give, and edit or create one VM."
     ),

@@ -39,6 +39,7 @@ NOT_VARIED = {
     *REFUSED,
     *("user.enrollfactor", "user.checkcode", "user.spendcode"),  # They take only short strings.
     "host.check",  # Its one string names a part of the check.
+    *("host.scan", "host.introduce", "host.forget", "host.trust"),  # They need real hosts.
     "image.restore",  # It needs a host's answer that dummy hosts do not give.
 }
 """Besides those of zones and federations, which are for administrators and need servers."""

@@ -19,7 +19,7 @@ from oned.agent.facets.health import HEALTH
 from oned.agent.facets.tpms import TPMS
 from oned.agent.findings import setup
 from oned.agent.findings.storage import directory as judge_directory
-from oned.agent.protocol import Measure, Result
+from oned.agent.protocol import Measure, Result, requirements
 from oned.agent.protocol.checks import Check, Checked, DatastoreNeed, FenceDevice, Visit
 
 PART_SECONDS = 35
@@ -30,7 +30,9 @@ with TIMEOUTS.
 """
 FINDINGS_MAX = 100
 _NO_FENCING = "It cannot fence other hosts: "
-_STORAGE_PROGRAMS = ("qemu-img", "tar")
+_STORAGE_PROGRAMS = tuple(
+    it.programs[0] for it in requirements.PACKAGES if it.for_storage and it.programs
+)
 """The programs that a storage host needs. On a hypervisor, each report checks them."""
 
 

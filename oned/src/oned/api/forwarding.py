@@ -53,6 +53,9 @@ TIMEOUT_SECONDS = 10.0
 SLOW_METHODS = frozenset(
     {
         "one.host.check",
+        "one.host.forget",
+        "one.host.introduce",
+        "one.host.scan",
         "one.image.allocate",
         "one.image.clone",
         "one.zone.activate",

@@ -8,9 +8,9 @@ its result is committed. The zone's *level* is the version of its stored data.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
-from typing import cast
+from typing import Any, cast
 
 from oned.agent.protocol import Query, Result, Token
 from oned.constants import LEVEL
@@ -63,6 +63,7 @@ from oned.resources.hosts import fences
 from oned.resources.hosts.fences import FENCES
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
+from oned.resources.trust.methods import SCAN
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups.moves import MOVES
 from oned.resources.vms.backups.rows import BACKUPS
@@ -315,13 +316,15 @@ class Controller:
         endpoint: str = "",
         checks_hosts: bool = False,
         host_probe: HostProbe | None = None,
+        scan: Callable[[str, bool], Awaitable[Result]] | None = None,
     ) -> None:
         """Set up the controller, and register it in ``changes`` as the handler of queries to hosts.
 
         ``execute`` runs the commands of hooks. ``shell`` and ``probe`` inspect hosts and other
         servers before a zone is activated. Without ``checks_hosts``, a host's setup is checked only
-        on request.
+        on request. ``scan`` fetches the SSH keys of the zone and of a machine.
         """
+        self._scan = scan
         self._checks_hosts = checks_hosts
         self._host_probe = host_probe
         if host_probe:
@@ -445,12 +448,17 @@ class Controller:
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
         """Answer a query that an API call of the user ``uid`` needs, usually by asking ``target``.
 
-        Activation surveys and waits for a restore's comparison are handled here. Host checks and
+        Surveys, SSH scans and waits for a restore's comparison are handled here. Host checks and
         all other queries raise ``NotLeader`` unless the loops are running.
         """
         if query["query"] == SURVEY:
             factor = self._services.config.timeouts.factor("ssh")
             return await activator.survey(self._shell, query, self._probe, factor)
+        if query["query"] == SCAN:
+            if self._scan is None:
+                return Result(outcome="failed", message="This server has no SSH driver")
+            arguments = cast("dict[str, Any]", query)
+            return await self._scan(arguments["name"], arguments["connects"])
         if query["query"] == comparison.AWAIT_QUERY:
             return await comparer.wait_for_rest(self._changes)
         if self._leadership is None:

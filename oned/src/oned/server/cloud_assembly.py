@@ -8,15 +8,18 @@ from oned.config import Config, Environment
 from oned.controller import Controller
 from oned.controller.drivers.builtin import drivers
 from oned.controller.drivers.hook_executor import HookExecutor
+from oned.controller.drivers.interface import StoredKeys
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.controller.host_probe import HostProbe
 from oned.leader_hooks.witness import ClusterWitness
 from oned.model.tables.orders import SSH
 from oned.node import Node
+from oned.resources.hosts import ssh_keys
 from oned.server import original_probe
 from oned.server.reverts.check import LeaderWork, RevertCheck
 from oned.server.reverts.hosts import MarkingDriver, Witnesses
 from oned.telemetry import metrics as telemetry
+from oned.transactions.services import Followed, TransactionServices
 
 
 def build(
@@ -39,11 +42,12 @@ def build(
         config.path,
         config.peer.directory,
     )
+    stored = _stored_keys(api.changes.services)
     api.changes.services.streams = ssh = SshDriver(
-        environment.ssh_directory, timeouts=config.timeouts
+        environment.ssh_directory, timeouts=config.timeouts, stored=stored
     )
     commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
-    builtin = drivers(environment.ssh_directory, own_files, config.timeouts)
+    builtin = drivers(environment.ssh_directory, own_files, config.timeouts, stored)
     of_hosts = builtin[SSH]
     assert isinstance(of_hosts, SshDriver)
     host_probe = HostProbe(
@@ -60,6 +64,7 @@ def build(
         endpoint=environment.server_endpoint,
         checks_hosts=True,
         host_probe=host_probe,
+        scan=ssh.scan,
     )
     controller.Metrics(
         metrics.registry,
@@ -69,6 +74,13 @@ def build(
         lambda: api.changes.services.zone_disabled,
     )
     return cloud
+
+
+def _stored_keys(services: TransactionServices) -> StoredKeys:
+    """Return a function that gives the zone's host keys, and reads them only after a change."""
+    table = ssh_keys.HOST_KEYS
+    keys = Followed(services.database, table.name, ssh_keys.read_all)
+    return lambda: keys.value if services.level >= table.level else None
 
 
 def build_revert_check(

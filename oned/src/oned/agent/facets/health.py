@@ -42,6 +42,7 @@ class Setup(NamedTuple):
         guest_rules: the files of AppArmor rules for all guests, by path.
         is_etc_closed: the agent may not enter the directory of qemu.conf, as on RHEL.
         firmware: the machine families of each UEFI firmware.
+        is_selinux_enforcing: SELinux denies what its policy does not allow.
     """
 
     account: Account
@@ -52,6 +53,7 @@ class Setup(NamedTuple):
     guest_rules: Mapping[str, str]
     is_etc_closed: bool = False
     firmware: Mapping[str, list[str]] = {}
+    is_selinux_enforcing: bool = False
 
 
 class Directory(NamedTuple):

@@ -11,9 +11,10 @@ from posixpath import dirname
 from xml.etree import ElementTree as ET
 
 from oned.agent.facets.health import Account, Libvirt, Setup
+from oned.agent.protocol import requirements
 from oned.agent.protocol.checks import Identity
 
-QEMU_CONF = "/etc/libvirt/qemu.conf"
+QEMU_CONF = requirements.QEMU_CONF
 LIBVIRT_MIN = (7, 0)
 UTIL_LINUX_MIN = (2, 33)
 MIGRATION_PORTS = range(49152, 49216)
@@ -43,6 +44,12 @@ def hypervisor(setup: Setup, role: str, location: str) -> Iterator[str]:
     ``role`` is its VM_MAD, and ``location`` the directory of its datastores.
     """
     yield from _groups(setup.account, role)
+    if setup.is_selinux_enforcing:
+        fix = " && ".join(f"sudo {command}" for command in requirements.MAKE_PERMISSIVE)
+        yield (
+            "SELinux is enforcing, and OneZone has no policy for it. In permissive mode, nothing"
+            f" confines a guest that escapes from QEMU. Run on the host: {fix}"
+        )
     if setup.libvirt:
         if (version := libvirt_version(setup.libvirt.versions)) and version < LIBVIRT_MIN:
             yield _too_old("libvirt", version, LIBVIRT_MIN)
@@ -105,8 +112,8 @@ def _groups(account: Account, role: str) -> Iterator[str]:
     A group that it lacks already is not reported, because a host may grant the access in another
     way.
     """
-    for group in ("libvirt", "kvm") if role == "kvm" else ("libvirt",):
-        if group in account.groups - account.next_groups:
+    for group, roles in requirements.GROUPS.items():
+        if role in roles and group in account.groups - account.next_groups:
             yield (
                 f"{account.name} is no longer in the group {group}, so VMs will fail after its next"
                 f" login. Run on the host: sudo usermod -aG {group} {account.name}"
@@ -120,12 +127,8 @@ def _ownership(setup: Setup, libvirt: Libvirt) -> Iterator[str]:
     """
     account = setup.account
     restart = f"sudo systemctl restart {libvirt.unit}"
-    wanted = {
-        "user": (f'"{account.name}"', account.name, f"+{account.uid}"),
-        "group": (f'"{account.group}"', account.group, f"+{account.gid}"),
-        "dynamic_ownership": ("0",),
-    }
-    lines = {name: f"{name} = {forms[0]}" for name, forms in wanted.items()}
+    wanted = requirements.qemu_settings(account.name, account.group, account.uid, account.gid)
+    lines = {name: requirements.qemu_line(name, forms[0]) for name, forms in wanted.items()}
     label = _host(libvirt).findtext("secmodel[model='dac']/baselabel")
     is_other_user = label not in (None, f"+{account.uid}:+{account.gid}")
     if setup.qemu_conf is None:

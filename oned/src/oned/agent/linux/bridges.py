@@ -18,6 +18,7 @@ from oned.agent.formats import ip_listing
 from oned.agent.formats.ip_listing import Device
 from oned.agent.linux import programs
 from oned.agent.protocol.links import CLOSED_VLAN, Tags, Uplink
+from oned.agent.protocol.requirements import SUDO_IP, SUDO_OVS
 from oned.agent.system import Lock
 
 _INTERFACES = Path("/sys/class/net")
@@ -27,9 +28,8 @@ _IFF_UP = 1
 _SECONDS = 30
 _SHOWN = 200
 """Characters of a failed command in its error."""
-_ALLOW = "echo 'oneadmin ALL=(root) NOPASSWD: {}' | sudo tee /etc/sudoers.d/oneadmin-{}"
-ALLOW_SUDO = _ALLOW.format("/usr/sbin/ip link *, /usr/bin/ip link *", "ip")
-_ALLOW_SWITCH = _ALLOW.format("/usr/bin/ovs-vsctl -t 20 -- *", "ovs")
+ALLOW_SUDO = SUDO_IP.fix
+_ALLOW_SWITCH = SUDO_OVS.fix
 
 
 def existing() -> list[str]:

@@ -78,6 +78,7 @@ class _Health:
             guest_rules={it: _text(it) or "" for it in paths},
             is_etc_closed=not os.access(os.path.dirname(QEMU_CONF), os.X_OK),
             firmware=guest_support.firmware(),
+            is_selinux_enforcing=_text("/sys/fs/selinux/enforce") == "1",
         )
 
     async def version(self, program: str) -> str:

@@ -18,14 +18,12 @@ from oned.agent.facets.packet_filter import PacketFilter
 from oned.agent.findings import firewalls
 from oned.agent.formats import nft_listing, nftables
 from oned.agent.linux import bridges, programs
+from oned.agent.protocol.requirements import SUDO_NFT
 from oned.agent.protocol.rulesets import Ruleset
 from oned.agent.system import Lock
 
 _SECONDS = 30
 _SETTINGS = {4: "bridge-nf-call-iptables", 6: "bridge-nf-call-ip6tables"}
-_ALLOW_SUDO = (
-    "echo 'oneadmin ALL=(root) NOPASSWD: /usr/sbin/nft -f -' | sudo tee /etc/sudoers.d/oneadmin-nft"
-)
 
 
 class _Nftables:
@@ -118,7 +116,7 @@ async def _nft(script: str, lock: Lock | None) -> str:
     try:
         return await programs.run(*command, text=script, lock=lock, seconds=_SECONDS)
     except programs.ProgramFailed as error:
-        advice = f". To allow it, run on the host: {_ALLOW_SUDO}" if "sudo" in str(error) else ""
+        advice = f". To allow it, run on the host: {SUDO_NFT.fix}" if "sudo" in str(error) else ""
         raise Failed(f"Cannot load the firewall rules: {error}{advice}") from error
 
 

@@ -12,23 +12,17 @@ from contextlib import suppress
 from typing import IO, NamedTuple
 
 from oned.agent.errors import Failed, NotInstalled, Unavailable
+from oned.agent.protocol import requirements
 from oned.agent.system import Lock
 
 MESSAGE_CHARACTERS = 1000
 _PACKAGES = {
     # program: its package in Debian, and in RHEL
+    **{program: (it.apt, it.dnf) for it in requirements.PACKAGES for program in it.programs},
     "virsh": ("libvirt-daemon-system", "libvirt"),
-    "qemu-img": ("qemu-utils", "qemu-img"),
-    "qemu-io": ("qemu-utils", "qemu-img"),
-    "qemu-nbd": ("qemu-utils", "qemu-img"),
-    "ssh": ("openssh-client", "openssh-clients"),
-    "ip": ("iproute2", "iproute"),
     "ovs-vsctl": ("openvswitch-switch", "openvswitch"),
     "ovs-ofctl": ("openvswitch-switch", "openvswitch"),
     "thin_check": ("thin-provisioning-tools", "device-mapper-persistent-data"),
-    "nft": ("nftables", "nftables"),
-    "setpriv": ("util-linux", "util-linux"),
-    "prlimit": ("util-linux", "util-linux"),
     "lvm": ("lvm2", "lvm2"),
     "dmsetup": ("dmsetup", "device-mapper"),
     "blkdiscard": ("util-linux", "util-linux"),

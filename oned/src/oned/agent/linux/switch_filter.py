@@ -21,13 +21,11 @@ from oned.agent.facets.switch_filter import SwitchFilters
 from oned.agent.formats import openflow
 from oned.agent.linux import bridges, programs
 from oned.agent.linux.switch_ports import Ports
+from oned.agent.protocol.requirements import SUDO_OFCTL
 from oned.agent.protocol.rulesets import Ruleset
 from oned.agent.system import Lock
 
-ALLOW_SUDO = (
-    "echo 'oneadmin ALL=(root) NOPASSWD: /usr/bin/ovs-ofctl'"
-    " | sudo tee /etc/sudoers.d/oneadmin-ofctl"
-)
+ALLOW_SUDO = SUDO_OFCTL.fix
 _SECONDS = 60
 _SOCKETS = Path("/run/openvswitch")
 _COOKIE, _COOKIE_MASK = "0x4f6e5a", "0xffffff0000000000"

@@ -7,12 +7,19 @@ reject former leaders.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Hashable
-from typing import Protocol
+from collections.abc import AsyncIterator, Callable, Hashable, Mapping
+from typing import Protocol, TypeAlias
 
 from oned.agent.protocol import Order, Query, Report, Result, Token
 from oned.agent.protocol.wire import Successor
 from oned.errors import OnedError
+
+StoredKeys: TypeAlias = Callable[[], Mapping[str, str] | None]
+"""Returns the zone's SSH host keys by name, or None below the zone level that stores them."""
+
+
+def no_stored_keys() -> None:
+    """Return None, for a driver that knows hosts only from ``known_hosts``."""
 
 
 class Unreachable(OnedError):

@@ -35,6 +35,8 @@ class Level(IntEnum):
     """A kept leader, a confirmed clock, forgotten guests, revocations, guests' machine types."""
     SHARED_FAULTS = 7
     """Backups' failures and deadlines, leaps of clocks, VM records, orders' data, and reverts."""
+    HOST_KEYS = 8
+    """The SSH host keys that the zone trusts."""
 
 
 FIRST = min(Level).value

@@ -9,6 +9,7 @@ cut it off from storage.
 - ``flushes``: records the VMs of a host that is disabled.
 - ``outlines``: reads a few fields of a host cheaply.
 - ``inventory``, ``inventory_xml``: NUMA nodes and PCI devices.
+- ``ssh_keys``: the host keys that the zone trusts.
 - ``fences``, ``findings``, ``records``: the state of fencing, check results, and other rows.
 """
 

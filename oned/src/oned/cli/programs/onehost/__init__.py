@@ -1,8 +1,9 @@
 """Declares ``onehost``, which manages the machines that run VMs.
 
 Continue with ``commands``, which adds ``create``, ``forceupdate``, ``sync``, and the commands that
-the modules ``check``, ``flush`` and ``monitoring`` implement. ``inventory`` has the sections about
-PCI devices and NUMA nodes.
+the modules ``check``, ``flush``, ``monitoring``, ``prepare`` and ``trust`` implement. ``inventory``
+has the sections about PCI devices and NUMA nodes. ``script`` builds the script that prepares a
+host, and ``root_login`` runs it there.
 """
 
 from __future__ import annotations

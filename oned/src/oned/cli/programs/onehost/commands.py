@@ -13,6 +13,8 @@ from oned.cli.declare.values import number
 from oned.cli.programs.onehost import PROGRAM, STATE
 from oned.cli.programs.onehost.check import check
 from oned.cli.programs.onehost.monitoring import monitoring
+from oned.cli.programs.onehost.prepare import prepare
+from oned.cli.programs.onehost.trust import forget, trust
 from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
@@ -42,6 +44,9 @@ _IN_CLUSTER = CLUSTER._replace(description="Only the hosts of this cluster")
 onehost = build(PROGRAM)
 onehost.add_command(monitoring)
 onehost.add_command(check)
+onehost.add_command(prepare)
+onehost.add_command(trust)
+onehost.add_command(forget)
 
 
 @onehost.command("create")

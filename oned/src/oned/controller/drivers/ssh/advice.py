@@ -15,13 +15,16 @@ DEFAULT_USER = "oneadmin"
 class Advice:
     """Messages about one host.
 
-    ``host``, ``port`` and ``user`` are as SSH's ``config`` resolves them.
+    ``host``, ``port`` and ``user`` are as SSH's ``config`` resolves them, and ``name`` is the
+    zone's for the host. ``can_store`` says that the zone's level lets it store host keys.
     """
 
     directory: Path
     host: str
     port: int = DEFAULT_PORT
     user: str = DEFAULT_USER
+    name: str = ""
+    can_store: bool = False
 
     def no_key(self, reason: str) -> str:
         """Return the message for a private key of this server that is missing or unusable."""
@@ -46,30 +49,40 @@ class Advice:
         )
 
     def unknown_host_key(self) -> str:
-        return f"The host key of {self.host} is not known. {self._trust('')}"
+        return f"The host key of {self.host} is not known. {self._trust('', '')}"
 
     def changed_host_key(self) -> str:
         entry = self.host if self.port == DEFAULT_PORT else f"'[{self.host}]:{self.port}'"
         remove = f"ssh-keygen -R {entry} -f {self.directory / KNOWN_HOSTS}; "
         return (
             f"The host key of {self.host} has changed or is revoked. Another machine may be posing "
-            f"as the host: go on only if you know why it changed. {self._trust(remove)}"
+            f"as the host: go on only if you know why it changed. "
+            f"{self._trust('--replace ', remove)}"
         )
 
     def login_refused(self) -> str:
         return (
-            f"{self.host} refuses the login of {self.user}. Run `ssh-copy-id {self._port}-i "
-            f"{self.directory / PUBLIC_KEY} {self.user}@{self.host}`. On Kubernetes, add the "
-            f"output of `kubectl onezone ssh-key ZONE` to ~{self.user}/.ssh/authorized_keys there."
+            f"{self.host} refuses the login of {self.user}. Run `onehost prepare {self._name}`, or "
+            f"`ssh-copy-id {self._port}-i {self.directory / PUBLIC_KEY} {self.user}@{self.host}`. "
+            f"On Kubernetes, `kubectl onezone ssh-key ZONE` prints the key."
         )
 
-    def _trust(self, before: str) -> str:
-        """Return instructions for adding the host's key. ``before`` is prepended to the command."""
+    def _trust(self, option: str, before: str) -> str:
+        """Return instructions for adding the host's key, to the zone or else to ``known_hosts``.
+
+        ``option`` is for the former command, and ``before`` is prepended to the latter.
+        """
+        if self.can_store:
+            return f"Run `onehost trust {option}{self._name}`."
         scan = f"ssh-keyscan {self._port}{self.host}"
         return (
             f"Run `{before}{scan} >> {self.directory / KNOWN_HOSTS}` on every server; "
             f"on Kubernetes, `{scan} | kubectl onezone known-hosts ZONE --add -`."
         )
+
+    @property
+    def _name(self) -> str:
+        return self.name or self.host
 
     @property
     def _port(self) -> str:

@@ -8,9 +8,15 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from oned.agent.protocol import Token
+from oned.agent.protocol import Result, Token
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
-from oned.controller.drivers.interface import Connection, Session, Unreachable
+from oned.controller.drivers.interface import (
+    Connection,
+    Session,
+    StoredKeys,
+    Unreachable,
+    no_stored_keys,
+)
 from oned.model.tables.orders import Target
 from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
 from oned.transactions.streams import Stream, StreamError
@@ -23,6 +29,7 @@ class SshDriver:
     """A ``LoginDriver`` that uses the key, known hosts and SSH ``config`` in ``directory``.
 
     ``private`` lists this server's other paths from which no user may import an image.
+    ``stored`` returns the host keys in the zone's database.
     """
 
     def __init__(
@@ -30,7 +37,9 @@ class SshDriver:
         directory: Path,
         private: Sequence[Path] = (),
         timeouts: TimeoutSettings = DEFAULT_TIMEOUTS,
+        stored: StoredKeys = no_stored_keys,
     ) -> None:
+        self._stored = stored
         self._directory = directory
         self._private = private
         self._timeouts = timeouts
@@ -61,8 +70,18 @@ class SshDriver:
         return await self._launcher.log_in(host, connect_seconds)
 
     async def settings_version(self) -> Hashable:
-        """Return a value that changes whenever the key, ``known_hosts`` or ``config`` does."""
-        return await asyncio.to_thread(self._stat_settings)
+        """Return a value that changes whenever the SSH files or the stored host keys do."""
+        return await asyncio.to_thread(self._stat_settings), tuple((self._stored() or {}).items())
+
+    async def scan(self, host: str, connects: bool) -> Result:
+        """Answer the query ``oned.resources.trust.methods.SCAN``. A ``Scan`` is in the details."""
+        await self.prepare()
+        assert self._launcher is not None
+        try:
+            details = await self._launcher.scan(host, connects=connects)
+        except Unreachable as error:
+            return Result(outcome="failed", message=str(error))
+        return Result(outcome="done", details=dict(details))
 
     @asynccontextmanager
     async def open(
@@ -105,5 +124,5 @@ class SshDriver:
         from oned.controller.drivers.ssh import launch  # noqa: PLC0415 (see the module's docstring)
 
         return launch.Launcher(
-            self._directory, launch.agent_sources(), self._private, self._timeouts
+            self._directory, launch.agent_sources(), self._private, self._timeouts, self._stored
         )

@@ -23,13 +23,14 @@ import oned.agent
 from oned.agent.protocol import Token
 from oned.agent.protocol.wire import REPLY_BYTES_MAX
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
-from oned.controller.drivers.interface import Unreachable
+from oned.controller.drivers.interface import StoredKeys, Unreachable, no_stored_keys
 from oned.controller.drivers.ssh.connection import AgentConnection, AgentEnded, last_line
 from oned.controller.drivers.ssh.login import Login
 from oned.controller.drivers.ssh.replies import one_line
 from oned.controller.drivers.ssh.streams import WINDOW_BYTES, ProgramStream
 from oned.controller.drivers.ssh.uploads import Uploads
 from oned.errors import describe
+from oned.resources.trust.methods import Scan
 
 T = TypeVar("T")
 
@@ -62,8 +63,9 @@ class Launcher:
         sources: Mapping[str, str],
         private: Sequence[Path] = (),
         timeouts: TimeoutSettings = DEFAULT_TIMEOUTS,
+        stored: StoredKeys = no_stored_keys,
     ) -> None:
-        self._login = Login(directory, timeouts.ssh)
+        self._login = Login(directory, timeouts.ssh, stored)
         self._timeouts = timeouts
         self._start_seconds = START_SECONDS * timeouts.factor("ssh")
         self._stream_seconds = STREAM_START_SECONDS * timeouts.factor("ssh")
@@ -99,6 +101,17 @@ class Launcher:
         ssh = await self._login.connect(host, connect_seconds)
         ssh.set_keepalive(_SESSION_KEEPALIVE_SECONDS * self._timeouts.factor("ssh"), count_max=1)
         return ssh
+
+    async def scan(self, host: str, *, connects: bool) -> Scan:
+        """Return the zone's public key, and a host's known keys unless ``host`` is empty.
+
+        With ``connects``, also fetch the key that the host offers. Raises ``Unreachable``.
+        """
+        return Scan(
+            zone_key=await self._login.public_key(),
+            known=await self._login.known_keys(host) if host else [],
+            offered=await self._login.offered_key(host) if connects else "",
+        )
 
     @asynccontextmanager
     async def stream(

@@ -1,4 +1,7 @@
-"""Logs in to hosts. Key, known hosts and ``config`` are read again for each login."""
+"""Logs in to hosts. Key, known hosts and ``config`` are read again for each login.
+
+A host key that the zone has stored replaces the host's keys in ``known_hosts``.
+"""
 
 from __future__ import annotations
 
@@ -7,16 +10,25 @@ import os
 import re
 import socket
 import tempfile
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 import asyncssh
 
 from oned import textfiles
 from oned.agent import pem
-from oned.controller.drivers.interface import LoginRefused, NotAttempted, Silent, Unreachable
+from oned.controller.drivers.interface import (
+    LoginRefused,
+    NotAttempted,
+    Silent,
+    StoredKeys,
+    Unreachable,
+    no_stored_keys,
+)
 from oned.controller.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advice
 from oned.controller.drivers.ssh.known_hosts import KnownHosts
 from oned.controller.drivers.ssh.replies import one_line
@@ -25,6 +37,8 @@ from oned.errors import describe
 from oned.net import descriptors
 from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
 from oned.net.resolver import HOSTS, Resolved
+
+T = TypeVar("T")
 
 LOGIN_SECONDS = 9.0
 SPACING_SECONDS = 0.005
@@ -44,14 +58,19 @@ _CIPHERS = (
     *("aes256-gcm@openssh.com", "aes128-gcm@openssh.com", "chacha20-poly1305@openssh.com"),
     *("aes256-ctr", "aes192-ctr", "aes128-ctr"),
 )
+_HOST_KEY_TYPES = (
+    *("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521"),
+    *("rsa-sha2-512", "rsa-sha2-256"),
+)
 
 
 class _Settings(NamedTuple):
-    """The options and error messages for one login, and whether ``known_hosts`` has the host."""
+    """The options and error messages for one login, and the host's keys if it is known."""
 
     options: asyncssh.SSHClientConnectionOptions
     advice: Advice
     is_known: bool
+    keys: list[asyncssh.SSHKey]
 
 
 class _Dialer:
@@ -96,8 +115,11 @@ class _Dialer:
 
 
 class Login:
-    def __init__(self, directory: Path, seconds: float = LOGIN_SECONDS) -> None:
+    def __init__(
+        self, directory: Path, seconds: float = LOGIN_SECONDS, stored: StoredKeys = no_stored_keys
+    ) -> None:
         self._directory = directory
+        self._stored = stored
         self._seconds = seconds
         self._pace = Pace(SPACING_SECONDS)
         self._reader = ThreadPoolExecutor(_READERS, "ssh-settings")
@@ -109,15 +131,56 @@ class Login:
         A nonzero ``connect_seconds`` is a separate timeout for the TCP connection. It is ignored
         with a jump host or a proxy command.
         """
+        return await self._reach(host, await self._load(host), asyncssh.connect, connect_seconds)
+
+    async def public_key(self) -> str:
+        """Return the zone's public key as ``TYPE BASE64``, or raise ``NotAttempted``."""
+        key = await asyncio.get_running_loop().run_in_executor(self._reader, self._key, "")
+        return _public(key)
+
+    async def known_keys(self, host: str) -> list[str]:
+        """Return the keys with which a host is accepted, or raise ``NotAttempted``."""
+        return [_public(key) for key in (await self._load(host)).keys]
+
+    async def offered_key(self, host: str) -> str:
+        """Return the key that a host shows, without logging in, or raise ``Unreachable``.
+
+        If the host has several, this is one of a known key's type, or else of the best type.
+        """
+        settings = await self._load(host)
+        known = {kind.decode() for key in settings.keys for kind in key.sig_algorithms}
+        types = sorted(_HOST_KEY_TYPES, key=lambda kind: kind not in known)
+        fetch = partial(
+            asyncssh.get_server_host_key, server_host_key_algs=types, kex_algs=_KEY_EXCHANGES
+        )
+        key = await self._reach(host, settings, fetch)
+        assert key is not None, "every one of our key exchanges has a host key"
+        return _public(key)
+
+    async def _load(self, host: str) -> _Settings:
+        """Wait for a handshake's turn, and return a host's settings or raise ``NotAttempted``."""
         if not _HOST.fullmatch(host):
             raise NotAttempted(f"{host!r} is neither a host name nor an IP address.")
         await self._pace.wait()
-        settings = await asyncio.get_running_loop().run_in_executor(
-            self._reader, self._read_settings, host
+        stored = self._stored()
+        return await asyncio.get_running_loop().run_in_executor(
+            self._reader,
+            self._read_settings,
+            host,
+            None if stored is None else stored.get(host, ""),
         )
+
+    async def _reach(
+        self,
+        host: str,
+        settings: _Settings,
+        handshake: Callable[..., Awaitable[T]],
+        connect_seconds: float = 0,
+    ) -> T:
+        """Return the result of asyncssh's ``handshake`` with a host, or raise ``Unreachable``."""
         dialer = _Dialer(connect_seconds or self._seconds)
         try:
-            return await self._log_in(host, settings, dialer)
+            return await self._shake_hands(host, settings, dialer, handshake)
         except (LoginRefused, NotAttempted):
             raise
         except Unreachable:
@@ -126,19 +189,23 @@ class Login:
                 raise NotAttempted(settings.advice.not_resolved()) from None
             raise
 
-    async def _log_in(
-        self, host: str, settings: _Settings, dialer: _Dialer
-    ) -> asyncssh.SSHClientConnection:
-        """Connect and authenticate with a timeout, and return the connection.
+    async def _shake_hands(
+        self,
+        host: str,
+        settings: _Settings,
+        dialer: _Dialer,
+        handshake: Callable[..., Awaitable[T]],
+    ) -> T:
+        """Connect and run ``handshake`` with a timeout, and return its result.
 
         Each failure is raised as the matching kind of ``Unreachable``, with advice in its message.
         """
-        options, advice, is_known = settings
+        options, advice, is_known, _ = settings
         try:
             async with asyncio.timeout(self._seconds):
                 is_direct = not (options.tunnel or options.proxy_command)
                 tunnel: Any = dialer if is_direct else ()
-                return await asyncssh.connect(host, tunnel=tunnel, config=None, options=options)
+                return await handshake(host, tunnel=tunnel, config=None, options=options)
         except (socket.gaierror, UnicodeError):
             raise NotAttempted(advice.not_resolved()) from None
         except asyncssh.HostKeyNotVerifiable:
@@ -156,9 +223,11 @@ class Login:
             problem = advice.no_answer(one_line(describe(error)))
         raise Unreachable(problem)
 
-    def _read_settings(self, host: str) -> _Settings:
+    def _read_settings(self, host: str, stored: str | None) -> _Settings:
         """Read the SSH files, and return the settings for a login to a host, or raise
         ``NotAttempted``.
+
+        ``stored`` is the host's key in the zone: empty if it has none, None if it cannot have any.
         """
         with ExitStack() as stack:
             try:
@@ -167,9 +236,20 @@ class Login:
                 raise NotAttempted(
                     f"Cannot use {self._directory / CONFIG}: {error.strerror}"
                 ) from None
-            return self._settings(host, config)
+            return self._settings(host, config, stored)
 
-    def _settings(self, host: str, config: Path) -> _Settings:
+    def _key(self, host: str) -> asyncssh.SSHKey:
+        """Read the zone's private key for a login to ``host``, or raise ``NotAttempted``."""
+        directory = self._directory
+        try:
+            return _read_key(directory / KEY)
+        except (OSError, ValueError) as error:
+            if descriptors.is_exhaustion(error):
+                raise NotAttempted("This server has run out of file descriptors.") from None
+            reason = getattr(error, "strerror", None) or f"it {pem.key_fault(directory / KEY)}"
+            raise NotAttempted(Advice(directory, host).no_key(reason)) from None
+
+    def _settings(self, host: str, config: Path, stored: str | None) -> _Settings:
         """Build a host's login settings from the key, ``known_hosts`` and the UTF-8 file
         ``config``.
 
@@ -177,13 +257,7 @@ class Login:
         file is unusable.
         """
         directory = self._directory
-        try:
-            key = _read_key(directory / KEY)
-        except (OSError, ValueError) as error:
-            if descriptors.is_exhaustion(error):
-                raise NotAttempted("This server has run out of file descriptors.") from None
-            reason = getattr(error, "strerror", None) or f"it {pem.key_fault(directory / KEY)}"
-            raise NotAttempted(Advice(directory, host).no_key(reason)) from None
+        key = self._key(host)
         try:
             options = _options(host, key, config)
             known_hosts = b""
@@ -195,9 +269,26 @@ class Login:
         if known_hosts != (index := self._known_hosts).content:
             index = self._known_hosts = KnownHosts(known_hosts)
         trusted = index.match(options.host_key_alias or options.host, port)
+        if stored:
+            trusted = (_imported(stored), [], *trusted[2:])  # Revocations in the file still apply.
         user = str(options.config.get("User", DEFAULT_USER))
         options.update(known_hosts=trusted, username=user)
-        return _Settings(options, Advice(directory, options.host, options.port, user), any(trusted))
+        advice = Advice(directory, options.host, options.port, user, host, stored is not None)
+        keys = [it for it in trusted[0] if isinstance(it, asyncssh.SSHKey)]
+        return _Settings(options, advice, bool(stored) or any(trusted), keys)
+
+
+def _imported(stored: str) -> list[asyncssh.SSHKey]:
+    """Return a list with a stored host key; an empty one if it is damaged, so that none matches."""
+    try:
+        return [asyncssh.import_public_key(stored)]
+    except ValueError:
+        return []
+
+
+def _public(key: asyncssh.SSHKey) -> str:
+    """Return the public part of a key as ``TYPE BASE64``."""
+    return " ".join(key.export_public_key().decode(errors="replace").split()[:2])
 
 
 def _read_key(path: Path) -> asyncssh.SSHKey:

@@ -1,0 +1,94 @@
+"""Builds the scripts that oneadmin runs on machines to exchange SSH keys, and reads their output.
+
+Each line that they add to ``authorized_keys`` or ``known_hosts`` ends with ``onezone:NAME``, the
+machine whose key it has. Only such lines are ever replaced or removed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from oned.resources.hosts import ssh_keys
+
+DONE = "onezone: done"
+"""The last line of a script that has succeeded. The SSH driver does not return the exit status."""
+
+_HOST_KEYS_MAX = 8
+_BEGIN = """exec 2>&1
+set -e
+umask 077
+mkdir -p ~/.ssh
+cd ~/.ssh
+exec 9>> .lock
+flock -w 10 9
+"""
+_UPDATE = """update() {
+    touch "$1"
+    file=$(readlink -f "$1")
+    grep -avE " onezone:($2)\\$" "$file" > "$file.new" || [ $? = 1 ]
+    cat >> "$file.new"
+    if [ "$(sort "$file")" = "$(sort "$file.new")" ]; then
+        rm "$file.new"
+    else
+        sync "$file.new"
+        mv "$file.new" "$file"
+    fi
+}
+"""
+
+COLLECT = f"""{_BEGIN}
+[ -e id_ed25519 ] || ssh-keygen -q -t ed25519 -N '' -f id_ed25519 < /dev/null
+key=$(ssh-keygen -y -P '' -f id_ed25519 < /dev/null)
+echo "login $key"
+for file in /etc/ssh/ssh_host_*_key.pub; do
+    [ ! -r "$file" ] || echo "host $(cat "$file")"
+done
+echo {DONE}
+"""
+"""Creates oneadmin's own key if there is none, and prints it and the machine's host keys."""
+
+
+class Keys(NamedTuple):
+    """The key with which a machine logs in to others, and its host keys."""
+
+    login: str
+    host: tuple[str, ...]
+
+
+def collected(output: str) -> Keys | None:
+    """Return the keys in the output of ``COLLECT``, or None if that has failed.
+
+    A machine's output is not trusted: only well-formed keys are taken, without their comments.
+    """
+    keys: dict[str, list[str]] = {"login": [], "host": []}
+    for line in output.splitlines():
+        kind, _, text = line.partition(" ")
+        if kind in keys and (key := ssh_keys.parse(text)):
+            keys[kind].append(key)
+    if not (has_succeeded(output) and keys["login"]):
+        return None
+    return Keys(keys["login"][0], tuple(keys["host"][:_HOST_KEYS_MAX]))
+
+
+def has_succeeded(output: str) -> bool:
+    return output.rstrip().endswith(DONE)
+
+
+def distribute(added: Mapping[str, Keys], removed: Iterable[str] = ()) -> str:
+    """Return a script that makes a machine accept and know the ``added`` machines, by their names.
+
+    It replaces their former keys, and deletes those of the ``removed`` machines. All names must
+    match ``ssh_keys.NAME``.
+    """
+    names = "|".join(name.replace(".", r"\.") for name in (*added, *removed))
+    logins = "".join(f"{keys.login} onezone:{name}\n" for name, keys in added.items())
+    hosts = "".join(
+        f"{name} {key} onezone:{name}\n" for name, keys in added.items() for key in keys.host
+    )
+    return (
+        f"{_BEGIN}{_UPDATE}"
+        f"update authorized_keys '{names}' <<'END'\n{logins}END\n"
+        f"update known_hosts '{names}' <<'END'\n{hosts}END\n"
+        f"echo {DONE}\n"
+    )
