@@ -13,6 +13,7 @@ metadata:
   name: to-s3
 spec:
   replicas: 3
+  profile: Production
   storage:
     size: 1Gi
   backup:

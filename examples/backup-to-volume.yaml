@@ -1,4 +1,4 @@
-# A zone that is backed up into a volume every night, and one backup on demand.
+# A zone that is backed up into a volume of your own every night, and one backup on demand.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -15,6 +15,7 @@ metadata:
   name: nightly
 spec:
   replicas: 3
+  profile: Production
   storage:
     size: 1Gi
   backup:

@@ -6,6 +6,7 @@ metadata:
   name: configured
 spec:
   replicas: 3
+  profile: Production
   storage:
     size: 1Gi
   endpoint:

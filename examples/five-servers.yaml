@@ -7,6 +7,7 @@ metadata:
   name: large
 spec:
   replicas: 5
+  profile: Production
   storage:
     size: 1Gi
     persistentVolumeClaimRetentionPolicy:

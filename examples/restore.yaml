@@ -6,6 +6,7 @@ metadata:
   name: restored
 spec:
   replicas: 3
+  profile: Production
   storage:
     size: 1Gi
   bootstrap:

@@ -6,7 +6,7 @@ metadata:
   name: zone
 spec:
   replicas: 3
-  protectCredentials: true
+  profile: Production
   storage:
     size: 1Gi
   endpoint:

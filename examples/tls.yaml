@@ -1,4 +1,4 @@
-# A zone with HTTPS. The zone's own CA issues the certificate and renews it; clients trust ca.crt in
+# A zone with HTTPS under a name of its own. The zone's CA issues the certificate and renews it; clients trust ca.crt in
 # Secret secure-tls. With `issuerRef: {name: …}` cert-manager issues it; with `secretRef: {name: …}` you supply it.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
@@ -6,12 +6,11 @@ metadata:
   name: secure
 spec:
   replicas: 3
-  protectCredentials: true
+  profile: Production
   storage:
     size: 1Gi
   endpoint:
     type: NodePort
     nodePort: 30263
   tls:
-    enabled: true
     dnsNames: [front.example.org]

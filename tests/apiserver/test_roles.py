@@ -35,6 +35,8 @@ ELSEWHERE = {
     ("resourcequotas", "list"),
     # In tests/e2e/test_among_other_tools.py.
     ("jobs", "delete"),
+    # In tests/e2e/test_production_profile.py.
+    ("persistentvolumeclaims", "create"),
     # In test_placement.py.
     ("persistentvolumes", "get"),
     # In test_lost_node.py.

@@ -231,10 +231,22 @@ class Route:
         )
 
 
-def example(name: str) -> dict[str, Any]:
+def shown_example(name: str) -> dict[str, Any]:
     """A manifest of examples/, as documentation shows it."""
     loaded: dict[str, Any] = yaml.safe_load((kube.ROOT / "examples" / f"{name}.yaml").read_text())
     return loaded
+
+
+def example(name: str) -> dict[str, Any]:
+    """A manifest of examples/ without its profile, so that a test turns on only what it needs."""
+    manifest = shown_example(name)
+    spec = manifest["spec"]
+    spec.pop("profile", None)
+    if "tls" in spec:
+        spec["tls"]["enabled"] = True
+    if name in {"three-servers", "tls"}:
+        spec["protectCredentials"] = True
+    return manifest
 
 
 def declare(namespace: str, manifest: dict[str, Any], replicas: int) -> Zone:

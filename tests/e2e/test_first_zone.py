@@ -17,7 +17,9 @@ STEPS = tutorials.steps((kube.ROOT / "docs/tutorial/first-zone.md").read_text())
 
 
 def test_tutorial(namespace: str, tmp_path: Path) -> None:
-    zone = onezones.make(namespace, onezones.example("three-servers"), 3)
+    manifest = onezones.shown_example("three-servers")
+    manifest["spec"]["tls"] = {"ipAddresses": [kube.node_address(node) for node in kube.nodes()]}
+    zone = onezones.make(namespace, manifest, 3)
     port = re.findall(r":\d+/", zone.url())[0]
     (tmp_path / ".venv").symlink_to(kube.ROOT / ".venv")
     prelude = f'export no_proxy="*"; kubectl() {{ command kubectl -n {namespace} "$@"; }}\n'

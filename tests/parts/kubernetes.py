@@ -49,6 +49,12 @@ KUBERNETES = (
         inputs=(*CLUSTER, "database", "server", "go-programs"),
     ),
     on_kind(
+        "kind-profile",
+        "the README's zone gets the production profile, and returns from its backup and key",
+        files("tests/e2e", "production_profile"),
+        inputs=(*CLUSTER, "database", "server", "manual"),
+    ),
+    on_kind(
         "kind-upgrade",
         "upgrades of the operator and of zones from earlier releases, and the way back",
         files("tests/e2e", "former_release operator_upgrade"),

@@ -69,6 +69,9 @@ conditions:
   FederationReady:
     healthy: 'True'
     means: The zone is a member of its [federation](../how-to/federate-zones.md), and needs nothing from you. A zone that stands alone does not have this condition.
+  RecoveryKeyTaken:
+    healthy: 'True'
+    means: The recovery key of [the profile](../how-to/production-profile.md) has left the cluster. Only zones for which the operator has created one have this condition.
 
 # Reason of a condition, of waiting, or of a task -> what it means, and what to do.
 reasons:
@@ -285,6 +288,9 @@ reasons:
   StandbyFailing:
     means: The standby cannot read or apply its primary's archive.
     do: 'Follow the message: see [When a standby stops](../how-to/standby.md#when-a-standby-stops).'
+  Taken:
+    means: The cluster no longer has the recovery key.
+    do: Nothing.
   TakeoverReported:
     means: A host reports that another zone has taken over. Until that is settled, the zone fences no host and restarts no VM.
     do: 'Follow the message: see [OneZoneTakeoverReported](../runbooks/OneZoneTakeoverReported.md).'
@@ -369,6 +375,9 @@ reasons:
   ProtocolsSwitching:
     means: A change of `spec.tls` waits until the servers take both protocols, or until the operator's clients have moved.
     do: 'Nothing, unless the message says so: [TLS](../how-to/tls.md#switch-a-running-onezone).'
+  RecoveryKeyInCluster:
+    means: The key that opens the zone's backups is still in its Secret, and would be lost with the cluster.
+    do: Run `kubectl onezone take-key ZONE FILE`, and keep the file elsewhere.
   RecoveryKeyMissing:
     means: The zone starts from a sealed backup or an encrypted archive, and has no recovery key.
     do: Create the Secret with the key `recovery_key`, and name it in `recoveryKeySecretRef`.
@@ -387,6 +396,9 @@ reasons:
   SeedStarting:
     means: The first server creates the database.
     do: If the message names trouble of its pod, correct that.
+  SealingKeyMissing:
+    means: The Secret with the profile's sealing key was deleted, so backups fail. The operator creates no second key.
+    do: '[Return the key, or replace it](../how-to/production-profile.md#replace-or-return-the-key).'
   ServerAdminPasswordUnknown:
     means: FireEdge and OneFlow log in as `serveradmin`, whose password was changed or imported. The zone has only its hash.
     do: Put it into a Secret, and set `spec.serverAdminSecretRef`. See [Sunstone](../how-to/sunstone.md#change-serveradmins-password).
@@ -520,6 +532,10 @@ events:
   FenceChanged: A server was fenced or unfenced.
   Hibernated: All servers have stopped.
   LeaderElected: Another server leads, or the same one in a new term.
+  RecoveryKeyCreated: The operator has created the profile's recovery key.
+  RecoveryKeyInCluster: The recovery key waits for `kubectl onezone take-key`.
+  RecoveryKeyTaken: The recovery key has left the cluster.
+  SealingKeyMissing: The Secret with the profile's sealing key is gone.
   ProtectionStarted: The zone has begun to hash and encrypt its credentials.
   LevelHoldChanged: The zone's level is held, or released.
   StandbyPromoted: A standby has taken over its primary's hosts.
@@ -554,4 +570,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: ["Off", Required, Apply, Auto, AwaitingApproval, Both, Checking, ClusterIP, ConfigMap, Delete, Deployment, EndpointSlice, "False", FileSystemResizePending, HandOver, Imported, Importing, Job, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]
+other: ["Off", Required, Auto, AwaitingApproval, Both, Checking, ClusterIP, ConfigMap, Delete, Deployment, EndpointSlice, "False", FileSystemResizePending, HandOver, Imported, Importing, InCluster, Job, Missing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]

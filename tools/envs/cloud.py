@@ -21,6 +21,7 @@ from lab.cloudlab.cloud import NAME, Cloud, vm_template
 from lab.hostlab import acceleration, guests, packages
 from lab.hostlab.lab import DEFAULT_FOLDER, Lab
 from lab.processes import BenchmarkError
+from oned.agent.trust import client_context
 from oned.cli.client import Client, ClientError
 from oned.cli.server.local_cloud import DemoCloud
 from oned.cli.server.local_zone import LocalZone
@@ -50,6 +51,9 @@ class Local:
     def auth_file(self) -> Path:
         return self._zone.auth_file
 
+    def exports(self) -> str:
+        return f"ONE_XMLRPC={self.client().endpoint} ONE_AUTH={self.auth_file()}"
+
     def exchange_keys(self) -> None:
         servers.exchange_keys(self._zone.directory, LAB)
 
@@ -66,9 +70,32 @@ class OnKind:
         return bool(cluster.kind_name) and commands.answers("kubectl", "get", "onezone", zones.NAME)
 
     def client(self) -> Client:
-        secret = ("secret", f"{zones.NAME}-auth", "-o", "jsonpath={.data.one_auth}")
-        session = base64.b64decode(commands.output("kubectl", "get", *secret)).decode().strip()
-        return Client(zones.endpoint(zones.NAME), session)
+        session = self._secret("auth", "one_auth").strip()
+        if (endpoint := zones.endpoint(zones.NAME)).startswith("http:"):
+            return Client(endpoint, session)
+        # The profile's certificate always names localhost, but not always a node.
+        return Client(
+            zones.endpoint(zones.NAME, "localhost"),
+            session,
+            context=client_context(self._save_authority()),
+            address=zones.node_address(),
+        )
+
+    def exports(self) -> str:
+        variables = f"ONE_XMLRPC={(url := zones.endpoint(zones.NAME))} ONE_AUTH={self.auth_file()}"
+        if url.startswith("http:"):
+            return variables
+        return f"{variables} ONE_CERT_DIR={self._save_authority().parent}"
+
+    def _save_authority(self) -> Path:
+        file = LAB.folder / "trusted" / "ca.crt"
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(self._secret("tls", r"ca\.crt"))
+        return file
+
+    def _secret(self, suffix: str, key: str) -> str:
+        secret = ("secret", f"{zones.NAME}-{suffix}", "-o", f"jsonpath={{.data.{key}}}")
+        return base64.b64decode(commands.output("kubectl", "get", *secret)).decode()
 
     def auth_file(self) -> Path:
         file = LAB.folder / "one_auth"
@@ -144,7 +171,7 @@ def up() -> None:
 The VM {VM} runs, and its IP is {address}
 
   curl http://{address}/
-  export ONE_XMLRPC={cloud.client.endpoint} ONE_AUTH={zone.auth_file()}
+  export {zone.exports()}
   .venv/bin/onevm list
 
 Another VM:                  .venv/bin/onetemplate instantiate {NAME}

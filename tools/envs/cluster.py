@@ -48,6 +48,7 @@ def main() -> None:
         case "up":
             cluster = clusters.prepare(cleaner=True)
             zones.apply(EXAMPLE)
+            zones.certify_node(zones.NAME)
             zones.wait_until_ready(zones.NAME)
             commands.say(zones.how_to_reach(zones.NAME, exports(cluster)))
         case "build":

@@ -22,6 +22,12 @@ def apply(example: Path) -> None:
     commands.run("kubectl", "apply", "-f", example, quiet=True)
 
 
+def certify_node(name: str) -> None:
+    """Add the node's address of ``endpoint`` to the zone's certificate."""
+    change = json.dumps({"spec": {"tls": {"ipAddresses": [node_address()]}}})
+    commands.run("kubectl", "patch", "onezone", name, "--type=merge", "-p", change, quiet=True)
+
+
 def observe(name: str) -> dict[str, Any]:
     """Read the OneZone from the API server."""
     zone: dict[str, Any] = json.loads(
@@ -78,20 +84,21 @@ def wait_until_ready(name: str) -> None:
         time.sleep(POLL_SECONDS)
 
 
-def endpoint(name: str) -> str:
-    """Return the leader Service's URL, through its NodePort if it has one."""
+def node_address() -> str:
+    """Return the first node's address."""
+    path = "jsonpath={.items[0].status.addresses[?(@.type=='InternalIP')].address}"
+    # A dual-stack node has two addresses.
+    return commands.output("kubectl", "get", "nodes", "-o", path).partition(" ")[0]
+
+
+def endpoint(name: str, host: str = "") -> str:
+    """Return the leader Service's URL: with a NodePort, that of a node or of ``host``."""
     service = json.loads(commands.output("kubectl", "get", "service", name, "-o", "json"))
-    port = service["spec"]["ports"][0].get("nodePort")
-    address = commands.output(
-        "kubectl",
-        "get",
-        "nodes",
-        "-o",
-        "jsonpath={.items[0].status.addresses[?(@.type=='InternalIP')].address}",
-    ).partition(" ")[0]  # A dual-stack node has two addresses.
-    if ":" in address:
-        address = f"[{address}]"
-    return f"http://{address}:{port}/RPC2" if port else f"http://{name}.default.svc:2633/RPC2"
+    scheme = observe(name)["status"]["tls"]["scheme"]
+    if not (port := service["spec"]["ports"][0].get("nodePort")):
+        return f"{scheme}://{name}.default.svc:2633/RPC2"
+    host = host or node_address()
+    return f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}/RPC2"
 
 
 def how_to_reach(name: str, exports: str) -> str:
@@ -105,13 +112,15 @@ The web console: {direct.replace("/RPC2", "/console/")}
   {exports}
   kubectl get onezone {name}
 
-  export ONE_XMLRPC={shlex.quote(url)} ONE_AUTH=$PWD/.one_auth
+  export ONE_XMLRPC={shlex.quote(url)} ONE_AUTH=$PWD/.one_auth ONE_CERT_DIR=$PWD/build/trusted
+  mkdir -p build/trusted
+  kubectl get secret {name}-tls -o jsonpath='{{.data.ca\\.crt}}' | base64 -d > build/trusted/ca.crt
   kubectl get secret {name}-auth -o jsonpath='{{.data.one_auth}}' | base64 -d > .one_auth
   .venv/bin/onezone list
 
 The servers, as they see each other:    kubectl exec {name}-0 -- onezone show 0
 Where that address cannot be reached:   kubectl port-forward service/{name}-any 2633
-                                        export ONE_XMLRPC=http://localhost:2633/RPC2
+                                        export ONE_XMLRPC=https://localhost:2633/RPC2
                                         .venv/bin/kubectl-onezone console {name}
 
 Kill the leader and look again:         kubectl delete pod --force --grace-period=0 \\

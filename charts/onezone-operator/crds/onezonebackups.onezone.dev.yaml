@@ -73,7 +73,8 @@ spec:
                     type: object
                     properties:
                       claimName:
-                        description: Name of the PVC. The operator never creates or deletes it.
+                        description: Name of the PVC. The operator creates only that of a profile, and
+                          deletes none.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -278,7 +279,8 @@ spec:
                     type: object
                     properties:
                       claimName:
-                        description: Name of the PVC. The operator never creates or deletes it.
+                        description: Name of the PVC. The operator creates only that of a profile, and
+                          deletes none.
                         maxLength: 253
                         minLength: 1
                         type: string

@@ -40,8 +40,13 @@ spec:
             - message: 'bootstrap cannot be changed: it is how the zone began'
               rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap
                 == oldSelf.bootstrap || has(self.bootstrap.__import__) && has(oldSelf.bootstrap.__import__))
-            - message: 'archive.encrypted needs sealing: run ''kubectl onezone seal'' first'
-              rule: has(self.sealing) || !has(self.archive) || !self.archive.encrypted
+            - message: 'archive.encrypted needs sealing: set profile, or run ''kubectl onezone seal''
+                first'
+              rule: has(self.profile) || has(self.sealing) || !has(self.archive) || !self.archive.encrypted
+            - message: backup.schedule needs backup.storage, or profile
+              rule: has(self.profile) || !has(self.backup) || !has(self.backup.schedule) || has(self.backup.storage)
+            - message: tls.secretRef and tls.issuerRef need tls.enabled, or profile
+              rule: has(self.profile) || self.tls.enabled || (!has(self.tls.secretRef) && !has(self.tls.issuerRef))
             - message: 'standby cannot be added to an existing zone: create a new OneZone'
               rule: '!has(self.standby) || has(oldSelf.standby)'
             - message: spec takes only one of standby and bootstrap
@@ -84,6 +89,13 @@ spec:
                 maximum: 9
                 minimum: 1
                 type: integer
+              profile:
+                type: string
+                description: 'Production: HTTPS, protected credentials, sealed nightly backups and a retention,
+                  unless the applied manifest sets those fields. Setting it restarts the servers one by
+                  one, twice. Removing it undoes nothing.'
+                enum:
+                - Production
               allowEven:
                 default: false
                 description: Allow an even number of servers.
@@ -249,8 +261,8 @@ spec:
                 default:
                   backend: sqlite
               retention:
-                description: When old data is deleted; never when absent. A change restarts the servers
-                  one by one.
+                description: 'When old data is deleted. Absent: as the profile says, or else never. A
+                  change restarts the servers one by one.'
                 type: object
                 properties:
                   doneVmDays:
@@ -455,8 +467,6 @@ spec:
                 x-kubernetes-validations:
                 - message: 'give the certificate''s source once: tls.secretRef or tls.issuerRef'
                   rule: '!has(self.secretRef) || !has(self.issuerRef)'
-                - message: tls.secretRef and tls.issuerRef need tls.enabled
-                  rule: self.enabled || (!has(self.secretRef) && !has(self.issuerRef))
                 properties:
                   enabled:
                     default: false
@@ -3087,9 +3097,6 @@ spec:
               backup:
                 description: When backups are taken, and where they are stored.
                 type: object
-                x-kubernetes-validations:
-                - message: backup.schedule needs backup.storage
-                  rule: '!has(self.schedule) || has(self.storage)'
                 properties:
                   schedule:
                     maxLength: 100
@@ -3097,7 +3104,7 @@ spec:
                     type: string
                     description: 'When backups are taken, as a cron expression of five fields. If scheduled
                       times were missed, or the zone has no scheduled backup yet, one is taken at once.
-                      Absent: only OneZoneBackups that you create are taken.'
+                      Absent: with a profile at 02:00, and otherwise only OneZoneBackups that you create.'
                   timeZone:
                     default: UTC
                     description: Time zone of the schedule, such as Europe/Madrid.
@@ -3105,7 +3112,7 @@ spec:
                     minLength: 1
                     type: string
                   storage:
-                    description: Where backups are stored.
+                    description: 'Where backups are stored. Absent with a profile: in the PVC onezone-<zone>-backups.'
                     type: object
                     x-kubernetes-validations:
                     - message: storage needs one of volume and s3
@@ -3118,7 +3125,8 @@ spec:
                         type: object
                         properties:
                           claimName:
-                            description: Name of the PVC. The operator never creates or deletes it.
+                            description: Name of the PVC. The operator creates only that of a profile,
+                              and deletes none.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3289,7 +3297,8 @@ spec:
                         type: object
                         properties:
                           claimName:
-                            description: Name of the PVC. The operator never creates or deletes it.
+                            description: Name of the PVC. The operator creates only that of a profile,
+                              and deletes none.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3446,7 +3455,8 @@ spec:
                         type: object
                         properties:
                           claimName:
-                            description: Name of the PVC. The operator never creates or deletes it.
+                            description: Name of the PVC. The operator creates only that of a profile,
+                              and deletes none.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3662,7 +3672,8 @@ spec:
                             type: object
                             properties:
                               claimName:
-                                description: Name of the PVC. The operator never creates or deletes it.
+                                description: Name of the PVC. The operator creates only that of a profile,
+                                  and deletes none.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -3819,7 +3830,8 @@ spec:
                             type: object
                             properties:
                               claimName:
-                                description: Name of the PVC. The operator never creates or deletes it.
+                                description: Name of the PVC. The operator creates only that of a profile,
+                                  and deletes none.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -4349,6 +4361,35 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
+              profile:
+                description: The profile in force, which stays when spec.profile is removed.
+                required:
+                - name
+                type: object
+                properties:
+                  name:
+                    description: Name of the profile.
+                    type: string
+                    enum:
+                    - Production
+                  turnedOff:
+                    description: Fields that an applied manifest sets to false, which wins over the profile.
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      enum:
+                      - protectCredentials
+                      - tls.enabled
+                      type: string
+                  recoveryKey:
+                    enum:
+                    - InCluster
+                    - Taken
+                    - Missing
+                    type: string
+                    description: InCluster until 'kubectl onezone take-key' has run, then Taken. Missing
+                      if the Secret with the sealing key was deleted. Absent while the profile has no
+                      key.
               credentials:
                 description: How the zone stores credentials.
                 required:
@@ -4544,7 +4585,8 @@ spec:
                 description: Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing,
                   Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated,
                   Reconciled, Reconciling and Stalled; once servers report fitness also AllServersFit,
-                  in an imported zone Activated, and in a federated one FederationReady.
+                  in an imported zone Activated, in a federated one FederationReady, and with the profile's
+                  key RecoveryKeyTaken.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type

@@ -83,6 +83,12 @@
   - patch
   - delete
 - apiGroups:
+  - ''
+  resources:
+  - persistentvolumeclaims
+  verbs:
+  - create
+- apiGroups:
   - onezone.dev
   resources:
   - onezonebackups

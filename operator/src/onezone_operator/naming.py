@@ -152,7 +152,8 @@ FENCE_ANY_ANNOTATION: Final = f"{GROUP}/fence-beyond-quorum"
 """On the OneZone, set by users: true fences servers even if the quorum is lost by that."""
 
 BACKUP_ZONE_LABEL: Final = f"{GROUP}/backup-of"
-"""On the pods of backup and import Jobs, instead of the zone's label, which selects servers."""
+"""On the pods of backup and import Jobs and on the profile's PVC for backups, instead of the
+zone's label, which selects servers."""
 
 BACKUP_LABEL: Final = f"{GROUP}/backup"
 """On a backup's Jobs and their pods: its uid."""
@@ -295,6 +296,16 @@ def deposit_secret_name(zone: str) -> str:
     return f"{zone}-deposit"
 
 
+def sealing_secret_name(zone: str) -> str:
+    """Return the name of the Secret with the profile's keys. The default allowlist permits it."""
+    return f"onezone-{zone}-sealing"
+
+
+def backup_claim_name(zone: str) -> str:
+    """Return the name of the PVC for the profile's backups. The default allowlist permits it."""
+    return f"onezone-{zone}-backups"
+
+
 def tls_secret_name(zone: str) -> str:
     """Return the name of the API's TLS Secret, and of cert-manager's Certificate for it."""
     return f"{zone}-tls"
@@ -416,8 +427,8 @@ def companion_labels(zone: str, companion: str) -> dict[str, str]:
 
 
 def kept_secret_names(zone: str) -> tuple[str, ...]:
-    """Return the names of the Secrets that outlive a OneZone, unless its volumes are deleted."""
-    return auth_secret_name(zone), ssh_secret_name(zone)
+    """Return the names of the Secrets that can outlive a OneZone."""
+    return auth_secret_name(zone), ssh_secret_name(zone), sealing_secret_name(zone)
 
 
 def object_labels(zone: str) -> dict[str, str]:
@@ -477,6 +488,8 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "resources": ["persistentvolumeclaims"],
         "verbs": ["get", "list", "watch", "patch", "delete"],
     },
+    # Only for the backups of zones with spec.profile.
+    {"apiGroups": [""], "resources": ["persistentvolumeclaims"], "verbs": ["create"]},
     {
         "apiGroups": [GROUP],
         "resources": [BACKUP_PLURAL],

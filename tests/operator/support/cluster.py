@@ -414,7 +414,7 @@ class Cluster:
     def run_volumes(self) -> None:
         """Volumes get what their PVCs ask for, after a while."""
         for (kind, _), claim in self.objects.items():
-            if kind != "PersistentVolumeClaim":
+            if kind != "PersistentVolumeClaim" or "status" not in claim:  # not a server's
                 continue
             wanted = claim["spec"]["resources"]["requests"]["storage"]
             if amount(wanted) <= amount(_size_of(claim)):

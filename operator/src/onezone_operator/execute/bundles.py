@@ -23,7 +23,11 @@ from onezone_operator.kube.apply import create_secret, replace_secret, secret_da
 from onezone_operator.kube.authority import NEXT_CERTIFICATE
 from onezone_operator.kube.backups import create_object, write_backup_status
 from onezone_operator.kube.interface import KubeApi
-from onezone_operator.kube.sealing_keys import build_deposit
+from onezone_operator.kube.sealing_keys import (
+    build_deposit,
+    create_recovery_key,
+    derive_sealing_key,
+)
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.models.sealing import (
@@ -40,6 +44,7 @@ from onezone_operator.reconcile.backup.backups import fail_backup
 from onezone_operator.reconcile.bootstrap import saved_spec
 from onezone_operator.reconcile.sealing_steps import (
     BundleStep,
+    CreateRecoveryKey,
     RestoreAddresses,
     RestoreSettings,
     StartSealedBackup,
@@ -64,6 +69,14 @@ class Bundles:
     async def execute(self, step: BundleStep) -> None:
         """Execute the step with the method that is registered for its type."""
         raise NotImplementedError(type(step).__name__)
+
+    @execute.register
+    async def _create_recovery_key(self, _: CreateRecoveryKey) -> None:
+        """Store a new recovery key and its sealing key in one Secret, so that they always match."""
+        key = create_recovery_key()
+        values = {RECOVERY_KEY: key.encode(), SEALING_KEY: derive_sealing_key(key).encode()}
+        name = naming.sealing_secret_name(self.zone.name)
+        await create_secret(self.kube, self.zone, name, values, live=None, owned=False)
 
     @execute.register
     async def _start_backup(self, step: StartSealedBackup) -> None:
@@ -135,12 +148,15 @@ class Bundles:
         }
         if zone.spec.tls.is_own:  # Otherwise no client trusts the CA, and a new one will do.
             own["ca"] = await self._data(naming.authority_secret_name(zone.name))
+        if zone.has_profile_key:
+            own["sealing"] = await self._data(naming.sealing_secret_name(zone.name))
         spec = saved_spec.complete(live, zone.unsealed.when_active if zone.unsealed else {})
         objects = [
             saved
             async for saved in self._read_named_objects(saved_spec.parse(spec, extra="ignore"))
         ]
-        return Bundle(zone=zone.name, spec=saved_spec.saved_part(spec), own=own, objects=objects)
+        spec = saved_spec.saved_part(spec)
+        return Bundle(zone=zone.name, spec=spec, own=own, objects=objects, profile=zone.profile)
 
     async def _read_named_objects(self, spec: OneZoneSpec) -> AsyncIterator[SavedObject]:
         """Yield the Secrets and ConfigMaps that ``spec`` refers to.
@@ -176,17 +192,19 @@ class Bundles:
             if kind == saved_spec.CLAIM and await self._find(kind, name) is None
         ]
         inheritance = saved_spec.inherit(zone, live, bundle, missing_claims=missing)
-        if refusal := saved_spec.find_refusal(inheritance.final, self.observed):
+        effective = inheritance.final.with_profile(inheritance.profile)
+        if refusal := saved_spec.find_refusal(effective, self.observed):
             raise Invalid(f"{refusal}. {saved_spec.ADVICE}")
         await self._check_one_key(inheritance.final, bundle)
         # The spec comes first, so that nothing is created for one that the API server refuses.
         live = await self._write_spec(live, inheritance.spec)
-        kept = await self._create_own_secrets(inheritance.final, bundle)
+        kept = await self._create_own_secrets(effective, bundle)
         kept += await self._create_named_objects(inheritance.final, bundle)
         record = Unsealed(
             uid=zone.metadata.uid,
             when_active=inheritance.when_active,
             left_out=[*inheritance.left_out, *(f"{name}: another one exists" for name in kept)],
+            profile=inheritance.profile,
         )
         await self._write_spec(live, live["spec"], record)
 
@@ -219,13 +237,12 @@ class Bundles:
                 )
 
     async def _create_own_secrets(self, final: OneZone, bundle: Bundle) -> list[str]:
-        """Create the zone's missing SSH, credentials, peer and CA Secrets from the bundle.
+        """Create the zone's missing SSH, credentials, sealing, peer and CA Secrets from the bundle.
 
-        The credentials and the CA are skipped if the restored spec, in ``final``, takes them from
-        elsewhere.
+        Those that the restored spec, in ``final``, takes from elsewhere are skipped.
 
         Returns:
-            "Secret NAME" for each SSH or credentials Secret that already exists with other values.
+            "Secret NAME" for each of the first three that already exists with other values.
         """
         zone = self.zone
         auth = bundle.own.get("auth", {})
@@ -233,6 +250,8 @@ class Bundles:
         retained = {naming.ssh_secret_name(zone.name): bundle.own.get("ssh", {})}
         if final.spec.credentials_secret_ref is None:
             retained[final.auth_secret_name] = auth
+        if final.has_profile_key:
+            retained[naming.sealing_secret_name(zone.name)] = bundle.own.get("sealing", {})
         for name, data in retained.items():
             live = await self._find("Secret", name)
             if live is None and data:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import Any
 
+from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 
 _SHARED_LENGTH = 64
@@ -13,10 +14,13 @@ _SHARED_LENGTH = 64
 def compacted(live: Manifest) -> Manifest:
     """Return a deep copy of an object, with its keys and short strings interned.
 
-    ``managedFields`` is removed, also from ``live``. A Node loses most of its status.
+    ``managedFields`` is removed, also from ``live``, except what server-side apply has recorded on
+    a OneZone: its profile needs that. A Node loses most of its status.
     """
-    # This is half of an object's size, and is never read.
-    live["metadata"].pop("managedFields", None)
+    entries = live["metadata"].pop("managedFields", None) or ()  # half of an object's size
+    if live.get("kind") == naming.KIND:
+        if applied := [entry for entry in entries if entry.get("operation") == "Apply"]:
+            live["metadata"]["managedFields"] = applied
     if "nodeInfo" in (live.get("status") or {}):  # List items do not name their kind.
         live = _trim_node(live)
     return {_shared(key): _copy(value) for key, value in live.items()}

@@ -11,9 +11,16 @@ from collections.abc import Sequence
 from onezone_operator import naming
 from onezone_operator.kube.apply import read_secret, secret_data
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
-from onezone_operator.models.sealing import RECOVERY_KEY, ObservedSealing, is_deposit_of
+from onezone_operator.models.profile_status import KeyState
+from onezone_operator.models.sealing import (
+    RECOVERY_KEY,
+    SEALING_KEY,
+    ObservedSealing,
+    is_deposit_of,
+)
 from onezone_operator.resources.metadata import is_foreign
 
 
@@ -52,9 +59,25 @@ async def observe_sealing(
     # A restored deposit has no owner, and is named after a generation of the former OneZone.
     is_owned = deposit.get("metadata", {}).get("ownerReferences")
     files = (deposit.get("data") or ()) if is_owned else ()
+    name = naming.sealing_secret_name(zone.name)
+    profile = await read_secret(kube, zone, name) if zone.has_profile_key else own.get(name)
+    if zone.has_profile_key and profile and _sealing_key(profile) != _sealing_key(deposit):
+        files = ()  # The key was replaced, which does not change the spec.
     return ObservedSealing(
         keys,
         bundle_uid=bundle["metadata"]["uid"] if bundle else "",
         has_bundle=bool(bundle.get("data")),
         has_deposit=any(is_deposit_of(name, zone.metadata.generation) for name in files),
+        profile_key=_key_state(profile) if profile else None,
     )
+
+
+def _sealing_key(secret: Manifest) -> bytes | None:
+    return secret_data(secret).get(SEALING_KEY)
+
+
+def _key_state(secret: Manifest) -> KeyState:
+    """Return which of its two keys the profile's Secret still has."""
+    if not _sealing_key(secret):
+        return "Missing"
+    return "InCluster" if secret_data(secret).get(RECOVERY_KEY) else "Taken"

@@ -36,7 +36,7 @@ class VolumeStorage(Model):
     """A PersistentVolumeClaim (PVC) that stores backups as files."""
 
     claim_name: Annotated[str, Field(min_length=1, max_length=253)]
-    """Name of the PVC. The operator never creates or deletes it."""
+    """Name of the PVC. The operator creates only that of a profile, and deletes none."""
 
     path: Annotated[str, Field(max_length=256, pattern=_PATH)] = ""
     """Folder in the PVC; each zone gets a subfolder."""
@@ -132,24 +132,18 @@ class Retention(Model):
 class BackupSchedule(Model):
     """Scheduled backups, and where all backups of the zone are stored by default."""
 
-    model_config = ConfigDict(
-        json_schema_extra=rules(
-            ("!has(self.schedule) || has(self.storage)", "backup.schedule needs backup.storage"),
-        )
-    )
-
     schedule: Annotated[str, Field(max_length=100, pattern=r"^\s*(\S+\s+){4}\S+\s*$")] | None = None
     """When backups are taken, as a cron expression of five fields.
 
     If scheduled times were missed, or the zone has no scheduled backup yet, one is taken at once.
-    Absent: only OneZoneBackups that you create are taken.
+    Absent: with a profile at 02:00, and otherwise only OneZoneBackups that you create.
     """
 
     time_zone: Annotated[str, Field(min_length=1, max_length=64)] = "UTC"
     """Time zone of the schedule, such as Europe/Madrid."""
 
     storage: BackupStorage | None = None
-    """Where backups are stored."""
+    """Where backups are stored. Absent with a profile: in the PVC onezone-<zone>-backups."""
 
     retention: Retention = Field(default_factory=Retention)
     """Which scheduled backups are kept."""

@@ -414,6 +414,7 @@ class ObservedZone:
         tasks: the zone's tasks, oldest first.
         backups: the zone's backups and those that it or a task restores from, oldest first.
         jobs: the Jobs of the zone's backups and of its import.
+        lacks_backup_volume: a backup is unfinished, and the profile's PVC does not exist.
         import_problem: why a pending import cannot use its Secrets.
         missing_reference: which Secret or ConfigMap of the spec does not exist.
         token: a hash of the token in spec.federation.tokenSecretRef, even if that is missing.
@@ -468,6 +469,7 @@ class ObservedZone:
     volume_affinity: Mapping[str, tuple[NodeSelectorTerm, ...]] = field(default_factory=dict)
     refused_steps: Mapping[str, RefusedStep] = field(default_factory=dict, kw_only=True)
     controller_refusals: tuple[ControllerRefusal, ...] = field(default=(), kw_only=True)
+    lacks_backup_volume: bool = field(default=False, kw_only=True)
 
     @property
     def ready_servers(self) -> frozenset[str]:

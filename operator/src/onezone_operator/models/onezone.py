@@ -6,9 +6,9 @@ CEL rules and their messages are declared next to the fields that they validate.
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
-from pydantic import ConfigDict, Field
+from pydantic import AliasPath, ConfigDict, Field
 
 from onezone_operator import naming
 from onezone_operator.models.archive import Archive
@@ -38,6 +38,8 @@ from onezone_operator.models.oidc import Oidc
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.pods import ENTRIES_MAX, Pods
+from onezone_operator.models.profile import apply_profile, find_profile
+from onezone_operator.models.profile_status import ProfileName, ProfileStatus
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Resources, Scheduling
 from onezone_operator.models.sealing import Sealing, Unsealed
@@ -69,8 +71,25 @@ class OneZoneSpec(Model):
                 "bootstrap cannot be changed: it is how the zone began",
             ),
             (
-                "has(self.sealing) || !has(self.archive) || !self.archive.encrypted",
-                "archive.encrypted needs sealing: run 'kubectl onezone seal' first",
+                (
+                    "has(self.profile) || has(self.sealing) || !has(self.archive)"
+                    " || !self.archive.encrypted"
+                ),
+                "archive.encrypted needs sealing: set profile, or run 'kubectl onezone seal' first",
+            ),
+            (
+                (
+                    "has(self.profile) || !has(self.backup) || !has(self.backup.schedule)"
+                    " || has(self.backup.storage)"
+                ),
+                "backup.schedule needs backup.storage, or profile",
+            ),
+            (
+                (
+                    "has(self.profile) || self.tls.enabled"
+                    " || (!has(self.tls.secretRef) && !has(self.tls.issuerRef))"
+                ),
+                "tls.secretRef and tls.issuerRef need tls.enabled, or profile",
             ),
             *SPEC_RULES,
         )
@@ -78,6 +97,11 @@ class OneZoneSpec(Model):
 
     replicas: Annotated[int, Field(ge=1, le=9)] = 3
     """Number of servers. Three survive the loss of one, five of two."""
+
+    profile: ProfileName | None = None
+    """Production: HTTPS, protected credentials, sealed nightly backups and a retention, unless the
+    applied manifest sets those fields. Setting it restarts the servers one by one, twice. Removing
+    it undoes nothing."""
 
     allow_even: bool = False
     """Allow an even number of servers."""
@@ -100,7 +124,8 @@ class OneZoneSpec(Model):
     """Where the tables are kept."""
 
     retention: DataRetention | None = None
-    """When old data is deleted; never when absent. A change restarts the servers one by one."""
+    """When old data is deleted. Absent: as the profile says, or else never. A change restarts the
+    servers one by one."""
 
     audit: Audit | None = None
     """The audit trail, which is on with its defaults when absent. A change restarts the servers one
@@ -287,7 +312,15 @@ class OneZone(Model):
     spec: OneZoneSpec = Field(default_factory=OneZoneSpec)
     status: OneZoneStatus = Field(default_factory=OneZoneStatus)
 
+    managed_fields: Annotated[
+        list[dict[str, Any]],
+        Field(validation_alias=AliasPath("metadata", "managedFields"), exclude=True, repr=False),
+    ] = Field(default_factory=list)
+    """Who has written which fields. The cache keeps only the entries of server-side apply."""
+
     # The operator fills in these; they are not part of the resource.
+    profile: Annotated[ProfileStatus | None, Field(exclude=True)] = None
+    """The profile that ``with_profile`` has added to the spec."""
     address_type: Annotated[str, Field(exclude=True)] = "IPv4"
     """Family of the pods' addresses."""
     platform_assigns_users: Annotated[bool, Field(exclude=True)] = False
@@ -331,6 +364,38 @@ class OneZone(Model):
         """
         return (mark := self.copy_mark) is not None and not mark.opened
 
+    def with_profile(self, inherited: ProfileStatus | None = None) -> OneZone:
+        """Return the zone with its effective spec, or unchanged if it never had a profile.
+
+        ``inherited`` is the profile in a sealed backup that is being restored. A second call
+        changes nothing.
+        """
+        if self.profile is not None:
+            return self
+        unsealed = self.unsealed
+        profile = find_profile(self, inherited or (unsealed.profile if unsealed else None))
+        if profile is None:
+            return self
+        # Until it is active, a restored zone or a standby may share a living original's storage.
+        activated = self.status.condition("Activated")
+        is_active = activated is not None and activated.status == "True"
+        is_scheduled = is_active or (unsealed is None and self.spec.standby is None)
+        spec = apply_profile(self.spec, self.name, profile, is_scheduled=is_scheduled)
+        return self.model_copy(update={"spec": spec, "profile": profile})
+
+    @property
+    def has_profile_key(self) -> bool:
+        """Whether backups are sealed with the profile's key, not with one of spec.sealing."""
+        secret = self.spec.sealing.secret_ref.name if self.spec.sealing else None
+        return self.profile is not None and secret == naming.sealing_secret_name(self.name)
+
+    @property
+    def has_profile_volume(self) -> bool:
+        """Whether backups go to the profile's PVC, not to another storage of spec.backup."""
+        storage = self.spec.backup.storage if self.spec.backup else None
+        claim = storage.volume.claim_name if storage and storage.volume else None
+        return self.profile is not None and claim == naming.backup_claim_name(self.name)
+
     def completed(
         self,
         *,
@@ -339,23 +404,24 @@ class OneZone(Model):
         address_type: str = "IPv4",
         platform_assigns_users: bool = False,
     ) -> OneZone:
-        """Return a new OneZone with the operator's defaults and the cluster's settings filled in.
+        """Return a new OneZone with its profile, the operator's defaults and the cluster's facts.
 
         If the zone is marked as a copy of another, the original's addresses and standby.promote are
         also removed from its spec, and its backups are suspended.
         """
-        policy = self.spec.network_policy
+        zone = self.with_profile()
+        policy = zone.spec.network_policy
         namespace = policy.operator_namespace or operator_namespace or None
-        spec = self.spec.model_copy(
+        spec = zone.spec.model_copy(
             update={
-                "image": self.spec.image or image,
+                "image": zone.spec.image or image,
                 "network_policy": policy.model_copy(update={"operator_namespace": namespace}),
             }
         )
         if self.copy_of:
             spec = OneZoneSpec.model_validate(spec_of_copy(spec.model_dump(by_alias=True)))
         cluster = {"address_type": address_type, "platform_assigns_users": platform_assigns_users}
-        return self.model_copy(update={"spec": spec, **cluster})
+        return zone.model_copy(update={"spec": spec, **cluster})
 
     @property
     def has_second_family(self) -> bool:

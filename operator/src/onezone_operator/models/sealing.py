@@ -18,6 +18,7 @@ from pydantic import Field, ValidationError
 from onezone_operator import naming
 from onezone_operator.errors import Invalid
 from onezone_operator.models.base import Model, SecretReference
+from onezone_operator.models.profile_status import KeyState, ProfileStatus
 
 SEALING_KEY: Final = "sealing_key"
 RECOVERY_KEY: Final = "recovery_key"
@@ -57,9 +58,11 @@ class Bundle(Model):
     zone: str
     spec: dict[str, Any] = Field(repr=False)
     own: dict[str, dict[str, str]] = Field(repr=False)
-    """The data of the zone's own Secrets, whose names depend on the zone's: auth, ssh and ca."""
+    """The data of the zone's own Secrets, whose names depend on the zone's: auth, ssh, ca and
+    sealing."""
     objects: list[SavedObject]
     """The objects that the spec names."""
+    profile: ProfileStatus | None = None
 
     def pack(self) -> bytes:
         """Serialize the bundle. Raises ``Invalid`` if it is too large."""
@@ -93,6 +96,8 @@ class Unsealed(Model):
     """The part of the spec that is added once the zone is active."""
     left_out: list[str] = Field(default_factory=list)
     """What was not taken from the backup, and why."""
+    profile: ProfileStatus | None = None
+    """The profile of the backup's zone."""
 
     @classmethod
     def read(cls, annotations: dict[str, str], uid: str) -> Unsealed | None:
@@ -122,12 +127,14 @@ class ObservedSealing:
         bundle_uid: of the bundle's Secret; empty if there is none.
         has_bundle: whether that Secret has been filled.
         has_deposit: whether the servers' Secret has a deposit of the current spec.
+        profile_key: the state of the profile's Secret; None if it does not exist.
     """
 
     recovery_keys: Mapping[str, str] = field(default_factory=dict)
     bundle_uid: str = ""
     has_bundle: bool = False
     has_deposit: bool = False
+    profile_key: KeyState | None = None
 
 
 def deposit_name(generation: int, backup_uid: str = "") -> str:

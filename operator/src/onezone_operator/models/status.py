@@ -11,6 +11,7 @@ from onezone_operator.models.bootstrap import ImportStatus
 from onezone_operator.models.companions import CompanionsStatus
 from onezone_operator.models.console import ConsoleStatus
 from onezone_operator.models.federation import FederationStatus
+from onezone_operator.models.profile_status import ProfileStatus
 from onezone_operator.models.standby import StandbyStatus
 from onezone_operator.models.tls import TlsStatus
 
@@ -200,6 +201,8 @@ class OneZoneStatus(Model):
     """The last twenty steps that changed something, the latest last."""
     level: LevelStatus | None = None
     """The zone's level; absent while the leader does not support levels."""
+    profile: ProfileStatus | None = None
+    """The profile in force, which stays when spec.profile is removed."""
     credentials: CredentialsStatus | None = None
     """How the zone stores credentials."""
     federation: FederationStatus | None = None
@@ -224,7 +227,7 @@ class OneZoneStatus(Model):
     """Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing, Degraded,
     ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated, Reconciled,
     Reconciling and Stalled; once servers report fitness also AllServersFit, in an imported zone
-    Activated, and in a federated one FederationReady."""
+    Activated, in a federated one FederationReady, and with the profile's key RecoveryKeyTaken."""
 
     def condition(self, kind: str) -> Condition | None:
         """The condition of one type, None before it was first written."""

@@ -71,10 +71,6 @@ class Tls(Model):
                 "!has(self.secretRef) || !has(self.issuerRef)",
                 "give the certificate's source once: tls.secretRef or tls.issuerRef",
             ),
-            (
-                "self.enabled || (!has(self.secretRef) && !has(self.issuerRef))",
-                "tls.secretRef and tls.issuerRef need tls.enabled",
-            ),
         )
     )
 

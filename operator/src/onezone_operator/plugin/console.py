@@ -143,9 +143,7 @@ async def _run_kubectl(
     Raises:
         Unavailable: it never listened.
     """
-    command = ["kubectl", "port-forward", "--address=127.0.0.1", f"--namespace={zone.namespace}"]
-    command += [f"--kubeconfig={login.kubeconfig}"] if login.kubeconfig else []
-    command += [f"--context={login.context}"] if login.context else []
+    command = [*login.kubectl("port-forward", zone.namespace), "--address=127.0.0.1"]
     command += [f"pod/{pod}", f"{port or ''}:{naming.API_PORT}"]
     process = await asyncio.create_subprocess_exec(*command, stdout=asyncio.subprocess.PIPE)
     assert process.stdout is not None

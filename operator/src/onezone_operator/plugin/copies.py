@@ -8,6 +8,7 @@ from onezone_operator import naming
 from onezone_operator.errors import Invalid
 from onezone_operator.models.copies import spec_of_copy, without
 from onezone_operator.models.observed import Manifest
+from onezone_operator.plugin.gather import parse_zone
 
 
 def restored_zone(
@@ -29,8 +30,11 @@ def restored_zone(
             raise Invalid(f"zone {own} has no spec.archive")
         point = {"zoneName": own, **source["archive"]}
         source = {"archive": point, "storage": zone["spec"]["archive"]["storage"]}
+    effective = parse_zone(zone)
     if "location" in source:
         storage = (zone["spec"].get("backup") or {}).get("storage")
+        if storage is None and (schedule := effective.spec.backup) and schedule.storage:
+            storage = schedule.storage.model_dump(by_alias=True, exclude_defaults=True)
         if storage is None:
             raise Invalid(
                 f"zone {zone['metadata']['name']} has no spec.backup.storage to find the location"
@@ -45,6 +49,7 @@ def restored_zone(
         "metadata": {"name": name, "namespace": zone["metadata"]["namespace"]},
         "spec": {
             **_spec_of_copy(zone["spec"], inactive=inactive),
+            **({"profile": effective.profile.name} if effective.profile else {}),
             "bootstrap": {"restore": source},
         },
     }

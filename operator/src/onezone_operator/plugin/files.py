@@ -1,9 +1,14 @@
-"""Reads the text files that users pass to commands."""
+"""Reads the text files that users pass to commands, and creates files that must not be lost."""
 
 from __future__ import annotations
 
 import codecs
-from typing import BinaryIO
+import contextlib
+import os
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import IO, BinaryIO
 
 import click
 
@@ -33,3 +38,35 @@ def read_text(file: BinaryIO) -> str:
     if "\0" in text:
         raise click.UsageError(f"{name} is not UTF-8 text (it contains NUL bytes)")
     return text
+
+
+@contextlib.contextmanager
+def create_file(path: Path) -> Iterator[IO[bytes]]:
+    """Yield a temporary file with mode 0600, which becomes ``path`` once it is complete on disk.
+
+    Raises ``click.UsageError`` if ``path`` exists or cannot be written. A failure leaves no file.
+    """
+    try:
+        if os.path.lexists(path):
+            raise click.UsageError(f"{path} exists")
+        with tempfile.TemporaryDirectory(dir=path.parent, prefix=f".{path.name}.") as folder:
+            temporary = Path(folder, path.name)
+            temporary.touch(mode=0o600)
+            with temporary.open("r+b") as file:
+                yield file
+            sync_file(temporary)
+            path.touch(mode=0o600, exist_ok=False)  # Unlike a hard link, this works on any disk.
+            temporary.replace(path)
+        sync_file(path)
+    except OSError as error:
+        raise click.UsageError(f"{path}: {error.strerror}") from None
+
+
+def sync_file(path: Path) -> None:
+    """Write a file and its directory entry to disk. Raises ``OSError``."""
+    for name in (path, path.parent) if os.name == "posix" else (path,):
+        descriptor = os.open(name, os.O_RDONLY if os.name == "posix" else os.O_RDWR)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)

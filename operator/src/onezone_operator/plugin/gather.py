@@ -54,13 +54,13 @@ async def read_one(kube: KubeReader, namespace: str, name: str) -> Manifest:
 
 
 def parse_zone(raw: Manifest) -> OneZone:
-    """Parse a OneZone.
+    """Parse a OneZone, and add its profile to its spec.
 
     Raises:
         OperatorError: it does not match this version's model.
     """
     try:
-        return OneZone.model_validate(raw)
+        return OneZone.model_validate(raw).with_profile()
     except ValidationError as error:
         first = error.errors(include_url=False, include_input=False)[0]
         place = ".".join(map(str, first["loc"]))
@@ -72,6 +72,10 @@ async def gather(kube: KubeReader, raw: Manifest) -> Facts:
     zone = parse_zone(raw)
     observation = await observe_kubernetes(kube, zone)
     observed = observation.zone
+    if "Secret" in kube.forbidden and (profile := zone.status.profile) is not None:
+        # The key only seems to be missing.
+        sealing = replace(observed.sealing, profile_key=profile.recovery_key)
+        observed = replace(observed, sealing=sealing)
     reports = {}
     silent = {}
     names = [pod.name for pod in observed.pods]
@@ -284,6 +288,15 @@ def _completed(zone: OneZone, observed: ObservedZone) -> OneZone:
         operator_namespace=find_operator_namespace(policy),
         address_type=route.get("addressType", "IPv4"),
         platform_assigns_users=bool(pod) and "runAsUser" not in pod.get("securityContext", {}),
+    )
+
+
+def completed_like(zone: OneZone, pod: Manifest) -> OneZone:
+    """Return the zone with the operator's defaults, as inferred from a pod's spec."""
+    return zone.completed(
+        image=pod["containers"][0]["image"],
+        operator_namespace=None,
+        platform_assigns_users="runAsUser" not in pod.get("securityContext", {}),
     )
 
 

@@ -32,11 +32,21 @@ from onezone_operator.errors import (
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.fixture_kinds import FIXTURES
 from onezone_operator.models.observed import Manifest
-from onezone_operator.plugin import completion, fixtures, gather, operations, report, ssh, view
+from onezone_operator.models.profile import LAST_APPLIED
+from onezone_operator.plugin import (
+    completion,
+    fixtures,
+    gather,
+    operations,
+    report,
+    ssh,
+    transfer,
+    view,
+)
 from onezone_operator.plugin.console import console
 from onezone_operator.plugin.files import name_of, read_text
 from onezone_operator.plugin.reclaim import reclaim
-from onezone_operator.plugin.sealing import seal
+from onezone_operator.plugin.sealing import seal, take_key
 from onezone_operator.plugin.session import (
     EXIT_UNREAD,
     Commands,
@@ -215,6 +225,10 @@ async def _checked(kube: KubeReader, wanted: Manifest, namespace: str) -> Manife
     checked = await kube.dry_run(
         {"apiVersion": naming.API_VERSION, **wanted, "metadata": metadata}, exists=live is not None
     )
+    # The dry run is no apply, so it has not recorded which fields the manifest sets.
+    applied = {LAST_APPLIED: json.dumps({"spec": wanted.get("spec", {})})}
+    annotations = (checked["metadata"].get("annotations") or {}) | applied
+    checked["metadata"] |= {"annotations": annotations, "managedFields": []}
     return checked if live is None else {**checked, "status": live.get("status", {})}
 
 
@@ -347,7 +361,15 @@ async def _all_shown(shown: list[Any]) -> int:
     return code
 
 
-for act in (*operations.COMMANDS, *ssh.COMMANDS, reclaim, seal, console):
+for act in (
+    *operations.COMMANDS,
+    *ssh.COMMANDS,
+    *transfer.COMMANDS,
+    reclaim,
+    seal,
+    take_key,
+    console,
+):
     main.add_command(act)
 
 

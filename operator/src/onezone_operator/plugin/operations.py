@@ -221,7 +221,8 @@ def backup(
         """Create and follow a OneZoneBackup, and return the exit code."""
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
-            if not (raw["spec"].get("backup") or {}).get("storage"):
+            schedule = gather.parse_zone(raw).spec.backup
+            if schedule is None or schedule.storage is None:
                 raise Invalid(f"zone {zone} has no spec.backup.storage to store a backup in")
             asked = await create(kube, raw, naming.BACKUP_KIND, "backup", verify=verify)
             return await follow(kube, asked, wait=wait, seconds=seconds, output=output)

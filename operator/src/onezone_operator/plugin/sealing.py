@@ -1,28 +1,31 @@
-"""Implements ``kubectl onezone seal``, which turns on *sealed* (encrypted) backups.
+"""Implements ``kubectl onezone seal`` and ``take-key``, for *sealed* (encrypted) backups.
 
-The *recovery key* decrypts them, and this command never sends it to the cluster. The cluster gets
-the *sealing key*, which is derived from it and cannot decrypt.
+The *recovery key* decrypts them, and neither command sends it to the cluster. The cluster keeps the
+*sealing key*, which is derived from it and cannot decrypt.
 """
 
 from __future__ import annotations
 
 import base64
-import os
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 import click
 
 from onezone_operator import naming
-from onezone_operator.errors import Conflict, Invalid
+from onezone_operator.errors import Conflict, Forbidden, Invalid, NotFound
 from onezone_operator.kube import KubeReader
-from onezone_operator.kube.apply import secret_data
+from onezone_operator.kube.apply import add_to_secret, create_secret, secret_data
 from onezone_operator.kube.sealing_keys import create_recovery_key, derive_sealing_key
-from onezone_operator.models.sealing import SEALING_KEY
+from onezone_operator.models.observed import Manifest
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.sealing import RECOVERY_KEY, SEALING_KEY
 from onezone_operator.plugin import completion, gather
-from onezone_operator.plugin.files import read_text
+from onezone_operator.plugin.files import create_file, read_text, sync_file
 from onezone_operator.plugin.follow import MANAGER
 from onezone_operator.plugin.session import login_from, login_options, run
+from onezone_operator.reconcile.profile import CONDITION
 
 _FILE = click.Path(path_type=Path, dir_okay=False)
 
@@ -39,7 +42,8 @@ def seal(
     """Seal the zone's backups, so that a file and the recovery key can restore all of it.
 
     Creates a Secret with the sealing key, which cannot read backups, and sets spec.sealing. The
-    first time, the servers restart one by one.
+    first time, the servers restart one by one. For a zone with spec.profile, it replaces the key in
+    the profile's Secret instead.
     """
     if (new_key is None) == (recovery_key is None):
         raise click.UsageError("give --new-key or --recovery-key, one of them")
@@ -55,7 +59,16 @@ def seal(
     async def call() -> int:
         """Write any new key file, create the Secret, set ``spec.sealing``, and return 0."""
         async with login.open() as (kube, namespace):
-            present = gather.parse_zone(await gather.read_one(kube, namespace, zone)).spec.sealing
+            parsed = gather.parse_zone(await gather.read_one(kube, namespace, zone))
+            if parsed.has_profile_key:
+                live = await _read_profile_secret(kube, parsed)
+                _check_replacement(parsed, live, sealing_key, replace=replace)
+                if new_key is not None:
+                    _write(new_key, text)
+                await _store_profile_key(kube, parsed, live, sealing_key)
+                click.echo(f"New backups of {zone} open with {new_key or recovery_key}.")
+                return 0
+            present = parsed.spec.sealing
             if present is not None and present.secret_ref.name != secret and not replace:
                 raise Invalid(
                     f"zone {zone} is sealed with Secret {present.secret_ref.name}. To change its"
@@ -75,6 +88,118 @@ def seal(
         return 0
 
     run(call)
+
+
+@click.command("take-key")
+@click.argument("zone", shell_complete=completion.zones)
+@click.argument("file", type=_FILE)
+@login_options
+def take_key(zone: str, file: Path, **options: Any) -> None:
+    """Move the recovery key of a zone with spec.profile out of the cluster, into FILE.
+
+    The cluster's copy is deleted only once the file is on disk. Repeating the command verifies that
+    FILE has the zone's key.
+    """
+    login = login_from(options)
+
+    async def call() -> int:
+        """Write or verify the file, remove the key from its Secret, and return 0."""
+        async with login.open() as (kube, namespace):
+            parsed = gather.parse_zone(await gather.read_one(kube, namespace, zone))
+            live = await _read_profile_secret(kube, parsed)
+            values = secret_data(live)
+            if live is None or not values.get(SEALING_KEY):
+                raise click.ClickException(_why_no_key(parsed))
+            _save(file, zone, values)
+            if RECOVERY_KEY in values:
+                version = {"resourceVersion": live["metadata"]["resourceVersion"]}
+                change = {"metadata": version, "data": {RECOVERY_KEY: None}}
+                name = live["metadata"]["name"]
+                await kube.patch("Secret", namespace, name, change, manager=MANAGER)
+        click.echo(
+            f"The recovery key of {zone} is in {file}, and no longer in the cluster.\n"
+            "Keep the file safe, and apart from the backups. Nothing else can open them."
+        )
+        return 0
+
+    run(call)
+
+
+async def _read_profile_secret(kube: KubeReader, zone: OneZone) -> Manifest | None:
+    """Return the Secret with the profile's keys, or None if it does not exist."""
+    name = naming.sealing_secret_name(zone.name)
+    try:
+        return await kube.get("Secret", zone.namespace, name)
+    except NotFound:
+        if "Secret" in kube.forbidden:
+            raise Forbidden(f"you may not read Secret {name}") from None
+        return None
+
+
+def _why_no_key(zone: OneZone) -> str:
+    """Return why the profile's Secret has no key."""
+    if zone.profile is None:
+        return f"zone {zone.name} has no spec.profile, so the operator has created no key"
+    if not zone.has_profile_key:
+        return f"zone {zone.name} is sealed with your own key, which spec.sealing names"
+    if (condition := zone.status.condition(CONDITION)) is not None:
+        return condition.message
+    return f"the operator has not created the key yet: see 'kubectl onezone status {zone.name}'"
+
+
+def _save(path: Path, zone: str, values: Mapping[str, bytes]) -> None:
+    """Write the recovery key in a Secret's ``values`` to ``path``, unless that file exists.
+
+    Raises ``ClickException`` unless the file is then on disk, and has the right key.
+    """
+    if not path.exists():
+        if not values.get(RECOVERY_KEY):
+            raise click.ClickException(
+                f"the recovery key of {zone} was taken earlier. If its file is lost, run"
+                f" 'kubectl onezone seal {zone} --new-key FILE --replace'"
+            )
+        _write(path, values[RECOVERY_KEY].decode())
+    try:
+        is_right = (
+            path.is_file() and derive_sealing_key(_read(path)).encode() == values[SEALING_KEY]
+        )
+    except Invalid:
+        is_right = False
+    if not is_right:
+        raise click.UsageError(f"{path} exists, and is not the recovery key of {zone}")
+    try:
+        sync_file(path)
+    except OSError as error:
+        raise click.UsageError(f"{path}: {error.strerror}") from None
+
+
+def _check_replacement(zone: OneZone, live: Manifest | None, key: str, *, replace: bool) -> None:
+    """Raise ``ClickException`` if the sealing key ``key`` must not replace that in ``live``."""
+    values = secret_data(live)
+    if values.get(SEALING_KEY, b"") in {b"", key.encode()}:
+        return
+    if values.get(RECOVERY_KEY):
+        raise click.ClickException(
+            f"the profile has sealed zone {zone.name}. Take its key with 'kubectl onezone take-key"
+            f" {zone.name} FILE': existing backups need it"
+        )
+    if not replace:
+        raise click.ClickException(
+            f"zone {zone.name} is sealed with another key. To change it, add --replace, and keep"
+            " the old one for existing backups"
+        )
+
+
+async def _store_profile_key(
+    kube: KubeReader, zone: OneZone, live: Manifest | None, key: str
+) -> None:
+    """Write a sealing key into the profile's Secret, which was read as ``live``."""
+    values = {SEALING_KEY: key.encode()}
+    if live is not None:
+        await add_to_secret(kube, zone, live, values)
+        return
+    name = naming.sealing_secret_name(zone.name)
+    await create_secret(kube, zone, name, values, live=None, owned=False)
 
 
 def _read(path: Path) -> str:
@@ -97,15 +222,10 @@ def _write(path: Path, text: str) -> None:
 
     The key must be on disk before any backup depends on it.
     """
-    try:
-        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-            file.write(text.encode())
-            file.flush()
-            os.fsync(file.fileno())
-    except FileExistsError:
-        raise click.UsageError(f"{path} exists. To use it, give it as --recovery-key") from None
-    except OSError as error:
-        raise click.UsageError(f"{path}: {error.strerror}") from None
+    if path.exists():
+        raise click.UsageError(f"{path} exists. To use it, give it as --recovery-key")
+    with create_file(path) as file:
+        file.write(text.encode())
 
 
 async def _create_secret(kube: KubeReader, namespace: str, name: str, key: bytes) -> None:

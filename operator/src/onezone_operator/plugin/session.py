@@ -55,6 +55,12 @@ class Login:
         async with reader as kube:
             yield kube, self.namespace or kube.namespace
 
+    def kubectl(self, verb: str, namespace: str) -> list[str]:
+        """Return the start of a kubectl command that reaches the same cluster."""
+        command = ["kubectl", verb, f"--namespace={namespace}"]
+        command += [f"--kubeconfig={self.kubeconfig}"] if self.kubeconfig else []
+        return command + ([f"--context={self.context}"] if self.context else [])
+
 
 def now() -> datetime:
     return datetime.now(UTC)

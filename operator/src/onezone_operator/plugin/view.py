@@ -76,6 +76,8 @@ class ZoneView:
         problems: as in ``status.problems``, but all of them, with the present figures.
         spread: which failure domain holds a majority, by the operator, which can read Nodes.
         refused: what Kubernetes refuses, according to the operator.
+        fingerprint: the SHA-256 of the CA that clients must trust; None without HTTPS.
+        profile: the profile in force, and the fields that the manifest turns off.
     """
 
     namespace: str
@@ -101,6 +103,8 @@ class ZoneView:
     problems: tuple[dict[str, Any], ...] = ()
     spread: str | None = None
     refused: str = ""
+    fingerprint: str | None = None
+    profile: str | None = None
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
@@ -166,10 +170,31 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         findings=tuple(verdict.message.splitlines()) if verdict else (),
         refused=admitted.message if admitted else "",
         spread=spread.message if spread and spread.status == "False" else None,
+        fingerprint=_fingerprint(zone, observed),
+        profile=_profile(zone),
         fixtures=fixtures.build_view(facts.fixtures),
         problems=tuple(
             problem.model_dump() for problem in list_problems(zone, observed, diagnosis, now)
         ),
+    )
+
+
+def _fingerprint(zone: OneZone, observed: ObservedZone) -> str | None:
+    """Return the SHA-256 of the CA of the API's certificate, or None if none could be read."""
+    certificate = observed.api_certificate
+    if certificate is None or not certificate.trusted:
+        return None
+    if zone.spec.tls.is_own and certificate.is_of_authority and observed.authority is not None:
+        return observed.authority.fingerprint  # During a rotation, several are trusted.
+    return certificate.trusted[0]
+
+
+def _profile(zone: OneZone) -> str | None:
+    """Return the profile's name, with the fields that are set against it. None without one."""
+    if zone.profile is None:
+        return None
+    return ", but ".join(
+        [zone.profile.name, *(f"{name} is false" for name in zone.profile.turned_off)]
     )
 
 
@@ -271,6 +296,10 @@ def render_table(view: ZoneView) -> str:
         ("Endpoint", _text(view.endpoint)),
         ("Next", f"{waiting}{view.next}{source}"),
     ]
+    if view.fingerprint is not None:
+        head.insert(-1, ("CA", f"SHA-256 {view.fingerprint}"))
+    if view.profile is not None:
+        head.insert(-1, ("Profile", view.profile))
     if view.level is not None:
         head.insert(-1, ("Level", view.level))
     if view.federation is not None:

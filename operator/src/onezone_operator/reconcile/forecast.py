@@ -33,6 +33,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.plan import plan
 from onezone_operator.reconcile.protection import ProtectCredentials
+from onezone_operator.reconcile.sealing_steps import CreateRecoveryKey
 from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
@@ -132,6 +133,11 @@ def _(step: CreateCredentials, world: _World) -> ObservedZone:
 @_after.register
 def _(step: CreateSshKey, world: _World) -> ObservedZone:
     return _with_secret(world, naming.ssh_secret_name(world.zone.name), owned=step.owned)
+
+
+@_after.register
+def _(_: CreateRecoveryKey, world: _World) -> ObservedZone:
+    return replace(world.observed, sealing=replace(world.observed.sealing, profile_key="InCluster"))
 
 
 @_after.register

@@ -38,6 +38,7 @@ _ZONE_FIELDS: dict[str, Any] = {
     "zone_uuid": True,
     "bootstrapped": True,
     "used_token": True,
+    "profile": True,
     "backup": {"last_scheduled_time"},
 }
 """What a OneZone's memo keeps. The rest of its status is observed again."""

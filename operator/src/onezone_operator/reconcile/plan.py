@@ -70,6 +70,7 @@ from onezone_operator.reconcile.objects.drift import plan_drift
 from onezone_operator.reconcile.objects.foreign import plan_foreign
 from onezone_operator.reconcile.objects.patches import plan_labels, plan_second_route
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
+from onezone_operator.reconcile.profile import plan_recovery_key
 from onezone_operator.reconcile.protection import plan_protection
 from onezone_operator.reconcile.protocols import choose_stage, plan_zone_endpoint
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
@@ -331,6 +332,8 @@ def _plan_objects(
 
     if secrets := optional(plan_secrets(zone, observed, servers=servers, now=now)):
         return secrets
+    if key := unless_refused(zone, observed, plan_recovery_key(zone, observed)):
+        return key
     drift = plan_drift(zone, observed, build_children(zone, _shape(zone, observed, diagnosis)))
     return (
         optional(drift)

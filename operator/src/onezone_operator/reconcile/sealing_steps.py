@@ -4,7 +4,7 @@ A *sealed* backup is encrypted. Its *bundle* holds the zone's spec and Secrets, 
 the encrypted bundle that the servers add to their backups. Each step's ``sentence`` describes it to
 users.
 
-Their effect depends on the content of Secrets, which a plan never sees, so they end a forecast.
+Their effect depends on the content of Secrets, which a plan never sees, so most end a forecast.
 """
 
 from __future__ import annotations
@@ -18,9 +18,20 @@ from onezone_operator.reconcile.steps import CreateObject, Notice, Step
 
 
 class BundleStep(Step):
-    """A step that writes or reads a bundle."""
+    """A step that writes or reads a bundle, or creates its key."""
 
     __slots__ = ()
+
+
+@dataclass(frozen=True, slots=True)
+class CreateRecoveryKey(BundleStep):
+    """Generate the profile's recovery key, and store it with its sealing key in a new Secret."""
+
+    event = "RecoveryKeyCreated"
+
+    @property
+    def sentence(self) -> str:
+        return "Creating the recovery key for sealed backups"
 
 
 @dataclass(frozen=True, slots=True)

@@ -136,6 +136,28 @@ def build_scheduled_backup(zone: OneZone, *, stamp: str, moment: str) -> Manifes
     }
 
 
+def build_backup_claim(zone: OneZone, name: str) -> Manifest:
+    """Build a PVC for backups, of the size and class of a server's.
+
+    It has no owner, so it outlives its zone. It lacks the zone's label, by which the operator and
+    users select the servers' PVCs.
+    """
+    storage = zone.spec.storage
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": storage.size}}}
+    chosen = storage.storage_class_name
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {
+            "name": name,
+            "namespace": zone.namespace,
+            "labels": {**zone.spec.labels, naming.BACKUP_ZONE_LABEL: zone.name},
+            "annotations": dict(naming.KEPT_ANNOTATIONS),
+        },
+        "spec": spec if chosen is None else {**spec, "storageClassName": chosen},
+    }
+
+
 def _job(  # noqa: PLR0917 - what the two have in common
     zone: OneZone,
     backup: OneZoneBackup,

@@ -66,6 +66,8 @@ def api_hosts(zone: OneZone, service: Manifest | None = None) -> tuple[str, ...]
         hosts.append(f"{name}.{namespace}.svc.{_CLUSTER_DOMAIN}")
     servers = f"*.{naming.servers_service_name(zone.name)}.{namespace}.svc"
     hosts += [servers, f"{servers}.{_CLUSTER_DOMAIN}", *spec.tls.dns_names, *spec.tls.ip_addresses]
+    if zone.profile is not None and spec.tls.is_own:
+        hosts += ["localhost", "127.0.0.1"]  # for kubectl port-forward
     pinned = spec.endpoint.metallb.address if spec.endpoint.metallb is not None else None
     addresses = f"{spec.endpoint.load_balancer_ip or ''},{pinned or ''}".split(",")
     hosts += [address for address in addresses if is_address(address.strip())]

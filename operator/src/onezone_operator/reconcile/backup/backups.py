@@ -18,7 +18,7 @@ from onezone_operator.models.observed import ObservedJob, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.sealing import SEALED_SUFFIX
-from onezone_operator.naming import BACKUP_KIND, backup_job_name, delete_job_name
+from onezone_operator.naming import BACKUP_KIND, backup_claim_name, backup_job_name, delete_job_name
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
 from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar, redated
 from onezone_operator.reconcile.clock import find_skew, is_future
@@ -33,6 +33,7 @@ from onezone_operator.reconcile.steps import (
 )
 from onezone_operator.reconcile.verdict import TEXT_MAX, Verdict, progress
 from onezone_operator.resources.backup_job import (
+    build_backup_claim,
     build_backup_job,
     build_delete_job,
     build_scheduled_backup,
@@ -87,7 +88,8 @@ def plan_backups(
     Steps that Kubernetes has refused are skipped. The zone must have a leader with a quorum.
     """
     return (
-        unless_refused(zone, observed, _plan_taking(zone, observed, diagnosis, now))
+        unless_refused(zone, observed, _plan_volume(zone, observed))
+        or unless_refused(zone, observed, _plan_taking(zone, observed, diagnosis, now))
         or unless_refused(zone, observed, _plan_schedule(zone, observed, now))
         or unless_refused(zone, observed, _plan_retention(zone, observed, now))
     )
@@ -101,11 +103,20 @@ def plan_deposit(zone: OneZone, observed: ObservedZone) -> Step | None:
     """
     if zone.spec.sealing is None or observed.sealing.has_deposit or observed.statefulset is None:
         return None
+    if zone.has_profile_key and observed.sealing.profile_key in {None, "Missing"}:
+        return None
     backup = active_backup(zone, observed)
     is_running = backup is not None and any(
         job.backup == backup.uid and job.state == "Running" for job in observed.jobs
     )
     return None if is_running else WriteDeposit()
+
+
+def _plan_volume(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Plan to create the profile's PVC if a backup needs it, or return None."""
+    if not observed.lacks_backup_volume or active_backup(zone, observed) is None:
+        return None
+    return CreateObject(build_backup_claim(zone, backup_claim_name(zone.name)), "for the backups")
 
 
 def _plan_taking(

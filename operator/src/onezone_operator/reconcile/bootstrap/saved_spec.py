@@ -7,7 +7,6 @@ Specs are plain JSON here, as the API server has them. A *path* is the keys belo
 from __future__ import annotations
 
 import contextlib
-import json
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -18,6 +17,8 @@ from onezone_operator.errors import BadConfig, Invalid
 from onezone_operator.models.copies import ADDRESSES, Path, without
 from onezone_operator.models.observed import Manifest, ObjectKey, ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
+from onezone_operator.models.profile import read_applied
+from onezone_operator.models.profile_status import ProfileStatus
 from onezone_operator.models.sealing import Bundle
 from onezone_operator.models.zone_config import parse_settings, secret_names
 from onezone_operator.reconcile.allowed_fields import ZONE_RULES, evaluate
@@ -51,7 +52,6 @@ _NEED_CLAIM: dict[str, tuple[Path, ...]] = {
 """By section of the spec, the fields that cannot work without the PVC that it names."""
 
 _KINDS = {"secrets": "Secret", "config_maps": "ConfigMap", "persistent_volume_claims": CLAIM}
-_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,15 +60,17 @@ class Inheritance:
 
     Attributes:
         spec: the spec to start with.
-        final: the zone as it will be once it is active.
+        final: the zone as it will be stored once it is active.
         when_active: the fields that are added then.
         left_out: the fields that it does not get, each with the reason.
+        profile: the profile that was in force, also if the saved spec no longer names it.
     """
 
     spec: Manifest
     final: OneZone
     when_active: Manifest
     left_out: list[str]
+    profile: ProfileStatus | None = None
 
 
 def saved_part(spec: Manifest) -> Manifest:
@@ -138,8 +140,9 @@ def inherit(
     saved = without(saved, reasons)
     first = complete(live, without(saved, _EXCLUSIVE))
     final = complete(live, saved)
-    restored = zone.model_copy(update={"spec": parse(final, extra="forbid")})
-    return Inheritance(first, restored, merge_patch(first, final), left_out)
+    restored = zone.model_copy(update={"spec": parse(final, extra="forbid"), "profile": None})
+    profile = None if ("profile",) in ignored else bundle.profile
+    return Inheritance(first, restored, merge_patch(first, final), left_out, profile)
 
 
 def complete(live: Manifest, saved: Manifest) -> Manifest:
@@ -196,14 +199,8 @@ def _stated(live: Manifest) -> Manifest:
     """
     metadata = live["metadata"]
     spec = OneZoneSpec.model_validate(live["spec"])
-    documents = [spec.model_dump(by_alias=True, exclude_defaults=True)]
-    with contextlib.suppress(KeyError, TypeError, ValueError):
-        documents.append(json.loads(metadata["annotations"][_LAST_APPLIED])["spec"])
-    documents += (
-        entry.get("fieldsV1", {}).get("f:spec")
-        for entry in metadata.get("managedFields") or ()
-        if entry.get("operation") == "Apply"
-    )
+    applied = read_applied(metadata.get("annotations") or {}, metadata.get("managedFields") or ())
+    documents = [spec.model_dump(by_alias=True, exclude_defaults=True), *applied]
     tree: Manifest = {}
     for document in documents:
         _add_keys(tree, document)
@@ -211,10 +208,10 @@ def _stated(live: Manifest) -> Manifest:
 
 
 def _add_keys(tree: Manifest, document: Any) -> None:
-    """Add a document's nested keys to ``tree`` in place, without managedFields' prefix "f:"."""
+    """Add a document's nested keys to ``tree`` in place."""
     if isinstance(document, dict):
         for key, value in document.items():
-            _add_keys(tree.setdefault(key.removeprefix("f:"), {}), value)
+            _add_keys(tree.setdefault(key, {}), value)
 
 
 def parse(spec: Manifest, *, extra: Literal["ignore", "forbid"]) -> OneZoneSpec:

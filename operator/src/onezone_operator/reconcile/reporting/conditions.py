@@ -20,6 +20,7 @@ from onezone_operator.reconcile.diagnosis import describe_closed_copy, explain
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
+from onezone_operator.reconcile.profile import judge_recovery_key
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.refusals import judge_admission
 from onezone_operator.reconcile.reporting.fitness import judge_fitness
@@ -67,7 +68,7 @@ def judge(
     """Evaluate all conditions, and return them by type, in the order in which they are shown."""
     verdicts = _judge_health(zone, observed, diagnosis, step, now)
     optional = _activated(zone, diagnosis) | judge_federation(zone, observed, diagnosis)
-    optional |= judge_admission(zone, observed, now)
+    optional |= judge_admission(zone, observed, now) | judge_recovery_key(zone, observed)
     standing = judge_standing(
         zone, observed, diagnosis, step, conditions=verdicts | optional, now=now
     )

@@ -6,6 +6,8 @@ Steps have their own Events (``Step.notice``).
 from __future__ import annotations
 
 from onezone_operator.models.status import OneZoneStatus
+from onezone_operator.reconcile.profile import CONDITION as KEY
+from onezone_operator.reconcile.profile import UNSAFE
 from onezone_operator.reconcile.refusals import CONDITION as ADMITTED
 from onezone_operator.reconcile.reporting.fitness import CONDITION as FITNESS
 from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
@@ -26,12 +28,16 @@ CHANGES: dict[str, tuple[str, str, str]] = {
     "Degraded": ("ZoneDegraded", "ZoneRecovered", ""),
     FITNESS: ("", "ServersImpaired", ""),
     FEDERATION: ("FederationReady", "", ""),
+    KEY: ("RecoveryKeyTaken", "", ""),
 }
 """For each condition, the Event's reason when it becomes True, False and Unknown; empty for no
 Event.
 
 Volumes need none while they are out of sync, because each step and refusal has its own.
 """
+
+_WARNED = {VOLUMES: REFUSALS, FEDERATION: NEEDS_A_PERSON, SPREAD: CROWDED, KEY: UNSAFE}
+"""For each condition, the reasons that get a Warning of the same name."""
 
 _BAD_WHEN_TRUE = frozenset({"Degraded"})
 
@@ -40,7 +46,8 @@ def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Noti
     """Return the Events for a new leader or term, and for notable changes of conditions.
 
     Those are the changes in ``CHANGES``, and new problems with volumes, the federation, the
-    servers' spread or admission. During hibernation, only its completion is reported.
+    servers' spread, the recovery key or admission. During hibernation, only its completion is
+    reported.
     """
     notices = []
     asleep = after.condition("Hibernated")
@@ -67,7 +74,7 @@ def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Noti
         notices.append(
             Notice("Normal" if is_good else "Warning", reason, new.message or new.reason)
         )
-    for kind, reasons in ((VOLUMES, REFUSALS), (FEDERATION, NEEDS_A_PERSON), (SPREAD, CROWDED)):
+    for kind, reasons in _WARNED.items():
         old = before.condition(kind)
         new = after.condition(kind)
         if new is not None and new.reason in reasons:

@@ -11,6 +11,7 @@ from onezone_operator.models.status import PROBLEMS_MAX, ProblemStatus
 from onezone_operator.reconcile.backup.backup_status import judge_backups
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
+from onezone_operator.reconcile.profile import list_profile_problems
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.reporting.fitness import without_figures
 from onezone_operator.reconcile.servers.fitness import read_fitness
@@ -39,7 +40,7 @@ def list_problems(
     """Return the zone's current problems, the most severe first; [] for a new or hibernated zone.
 
     The list comes from a server. The operator adds a missing leader and failing backups, if the
-    server does not list them.
+    server does not list them, and what the profile leaves to a person.
     """
     if zone.spec.hibernated or not is_bootstrapped(zone, observed):
         return []
@@ -70,6 +71,7 @@ def list_problems(
                 remedy="The condition BackupReady has the cause.",
             )
         )
+    problems += list_profile_problems(zone, observed)
     return sorted(
         problems, key=lambda problem: (_RANKS.get(problem.severity, len(_RANKS)), _essence(problem))
     )

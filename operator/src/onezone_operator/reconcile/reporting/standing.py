@@ -67,6 +67,7 @@ STALLING = frozenset(
         "PodRefused",
         "ProtectionRefused",
         "RecoveryKeyMissing",
+        "SealingKeyMissing",
         "ServerAdminPasswordUnknown",
         "ShrinkRefused",
         "SourceRefused",

@@ -1,7 +1,8 @@
 """Builds a zone's status from the same facts and diagnosis as the plan.
 
-Everything can be derived again, except the zone's UUID and that it was bootstrapped. Values that
-keep changing (lag, last contact) are rounded, so that a stable zone's status is never rewritten.
+Everything can be derived again, except the zone's UUID, its profile and that it was bootstrapped.
+Values that keep changing (lag, last contact) are rounded, so that a stable zone's status is never
+rewritten.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import certificate_ends
 from onezone_operator.reconcile.objects.companions import build_companions_status
 from onezone_operator.reconcile.objects.console import build_console_status
+from onezone_operator.reconcile.profile import build_profile_status
 from onezone_operator.reconcile.protection import build_credentials_status
 from onezone_operator.reconcile.protocols import choose_stage
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, Health, diagnose
@@ -85,6 +87,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         if not isinstance(step, Rest)
         else zone.status.history,
         level=build_level_status(observed, diagnosis),
+        profile=build_profile_status(zone, observed),
         credentials=build_credentials_status(zone, diagnosis),
         federation=build_federation_status(zone, diagnosis),
         used_token=used_token(zone, observed, diagnosis),

@@ -1,0 +1,93 @@
+"""Plans the recovery key of spec.profile, and reports what the profile leaves to a person.
+
+The key is created once. If its Secret is lost, the zone stalls: backups under a new key would not
+open with the one that the user keeps. ``models.profile`` has the profile's values.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from onezone_operator import naming
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.profile_status import KeyState, ProfileStatus
+from onezone_operator.models.status import ProblemStatus
+from onezone_operator.reconcile.sealing_steps import CreateRecoveryKey
+from onezone_operator.reconcile.verdict import Verdict
+
+CONDITION = "RecoveryKeyTaken"
+_REASONS = {"InCluster": "RecoveryKeyInCluster", "Missing": "SealingKeyMissing"}
+UNSAFE = frozenset(_REASONS.values())
+"""The reasons for which the condition is False."""
+
+
+def plan_recovery_key(zone: OneZone, observed: ObservedZone) -> CreateRecoveryKey | None:
+    """Plan to create the profile's key if the zone needs it and never had it, or return None."""
+    is_needed = zone.has_profile_key and _key_state(zone, observed) is None
+    return CreateRecoveryKey() if is_needed else None
+
+
+def build_profile_status(zone: OneZone, observed: ObservedZone) -> ProfileStatus | None:
+    """Build ``status.profile``, or return None if the zone has no profile."""
+    if zone.profile is None:
+        return None
+    return zone.profile.model_copy(update={"recovery_key": _key_state(zone, observed)})
+
+
+def judge_recovery_key(zone: OneZone, observed: ObservedZone) -> dict[str, Verdict]:
+    """Return the condition RecoveryKeyTaken by its type, or {} if the profile has no key."""
+    if (state := _key_state(zone, observed)) is None:
+        return {}
+    if (problem := _key_problem(zone, state)) is None:
+        secret = naming.sealing_secret_name(zone.name)
+        return {CONDITION: Verdict("True", "Taken", f"Secret {secret} cannot open backups")}
+    return {CONDITION: Verdict("False", _REASONS[state], f"{problem.text}. {problem.remedy}")}
+
+
+def list_profile_problems(zone: OneZone, observed: ObservedZone) -> Iterator[ProblemStatus]:
+    """Yield what a person still has to do: take the key away, and store backups elsewhere."""
+    if problem := _key_problem(zone, _key_state(zone, observed)):
+        yield problem
+    if zone.has_profile_volume:
+        claim = naming.backup_claim_name(zone.name)
+        yield ProblemStatus(
+            name="backups_local",
+            severity="notice",
+            text=f"The backups are in PVC {claim}, and would be lost with the cluster",
+            remedy="Name a bucket in spec.backup.storage.s3. Until then, copy backups out with"
+            f" 'kubectl onezone download {zone.name} FILE -n {zone.namespace}'.",
+        )
+
+
+def _key_state(zone: OneZone, observed: ObservedZone) -> KeyState | None:
+    """Return the state of the profile's key, or None if there never was one or it is not needed."""
+    if zone.profile is None:
+        return None
+    state = observed.sealing.profile_key
+    if not zone.has_profile_key:  # It may still open the backups from before spec.sealing.
+        return None if state == "Missing" else state
+    had_key = zone.status.profile is not None and zone.status.profile.recovery_key is not None
+    return state or ("Missing" if had_key else None)
+
+
+def _key_problem(zone: OneZone, state: KeyState | None) -> ProblemStatus | None:
+    """Return the problem of a key that is still in the cluster or missing, and otherwise None."""
+    secret = naming.sealing_secret_name(zone.name)
+    if state == "InCluster":
+        return ProblemStatus(
+            name="recovery_key",
+            severity="notice",
+            text=f"The recovery key is in Secret {secret}, and would be lost with the cluster",
+            remedy=f"Run 'kubectl onezone take-key {zone.name} {zone.name}.key"
+            f" -n {zone.namespace}', and keep that file elsewhere.",
+        )
+    if state == "Missing":
+        return ProblemStatus(
+            name="sealing_key_missing",
+            severity="degraded",
+            text=f"Secret {secret} with the sealing key is gone, so backups fail",
+            remedy=f"Run 'kubectl onezone seal {zone.name} -n {zone.namespace}' with"
+            " --recovery-key FILE, or with --new-key FILE if that key is lost.",
+        )
+    return None
