@@ -19,10 +19,12 @@ from msgspec.structs import replace
 
 from oned import textfiles
 from oned.config import Config, environment_file, for_member, load_environment, parse_config
-from oned.errors import OnedError, StorageError
+from oned.errors import JoinError, OnedError, StorageError
 from oned.net import pki
 from oned.net.endpoint import is_own, located
 from oned.net.pki.files import PRIVATE
+from oned.server.installation.network import observe_interfaces
+from oned.server.installation.settings import with_own_interfaces
 from oned.server.sealing import adapting, deposits, layout
 from oned.server.sealing.layout import Layout
 from oned.server.sealing.replacements import Replacements, content_of
@@ -97,6 +99,10 @@ def adapt(
         return host
 
     settings = adapting.move_listeners(_text(files[layout.SETTINGS]), address_for)
+    try:
+        settings = with_own_interfaces(settings, machine.config, observe_interfaces())
+    except JoinError:
+        notes.append(f"No interface here fits the floating IP: correct the hooks in {config_path}.")
     rewrite(layout.SETTINGS, settings if machine.config.federation.solo else for_member(settings))
     return read_layout()
 
