@@ -20,12 +20,13 @@ from tests.hosts.installed import Computer, InstalledLab, at_once
 from tests.hosts.lab import Machine
 
 DATASTORES = "/var/lib/one/datastores"
-"""The directory that the machines share, as they would with NFS."""
+SHARED = (0, 1)
+"""The datastores whose directories the machines share, as they would with NFS."""
 IMAGE = "/var/tmp/tiny.raw"
 """The lab's tiny guest on each machine. It needs 16 MiB, and counts its boots on its disk."""
 
 _PACKAGES = (
-    "systemd-sysv",
+    *("dnf", "rpm", "createrepo-c"),  # for the script's other branch
     *(it.apt for it in requirements.PACKAGES if it.machine in ("", "x86_64")),
 )
 _REPOSITORY = "srv/repository"
@@ -76,10 +77,12 @@ class Hypervisors:
         at_once(computers, _SETUP)
         # The lab's /mnt is the only folder that machines have in common.
         self._shared = self._shared or computers[0].shell("mktemp -d /mnt/shared.XXXXXX").strip()
-        owner = f"{requirements.USER_ID}:{requirements.USER_ID}"
+        owner = f"-o {requirements.USER_ID} -g {requirements.USER_ID}"
         for computer in computers:
-            computer.shell(f"mkdir -p {DATASTORES}; mount --bind {self._shared} {DATASTORES}")
-            computer.shell(f"chown {owner} {DATASTORES}; chmod 755 {DATASTORES}")
+            for datastore in SHARED:
+                source = f"{self._shared}/{datastore}"
+                computer.shell(f"install -d {owner} {source}")
+                computer.shell(f"mount --mkdir --bind {source} {DATASTORES}/{datastore}")
             shutil.copy(guests.tiny(), f"/proc/{computer.pid}/root{IMAGE}")
         self.computers |= zip(names, computers, strict=True)
         self.publish_names(*self.computers.values())

@@ -8,12 +8,15 @@ from __future__ import annotations
 import os
 import re
 import signal
+import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from oned.agent.protocol import requirements
+from oned.cli.programs.onehost.script import build_script
 from tests.hosts.hypervisors import IMAGE, Hypervisors
 from tests.hosts.installed import InstalledLab
 from tests.hosts.lab import unavailable, wait_until
@@ -26,10 +29,27 @@ pytestmark = [
 
 STATE = """
 ip -o address | cut -d' ' -f2-7
-stat -c '%n %y' /var/lib/dpkg/status /etc/passwd /etc/group /etc/sudoers.d/* /etc/libvirt/qemu.conf \
-    /var/lib/one/.ssh/* 2>&1 || true
+stat -c '%n %y' /var/lib/dpkg/status /etc/passwd /etc/group /etc/sudoers.d/* \
+    /etc/libvirt/qemu.conf /var/lib/one/.ssh/* 2>&1 || true
 systemctl show -p InvocationID libvirtd
 """
+
+AS_RHEL = r"""
+DEBIAN_FRONTEND=noninteractive apt-get install -qqy --no-install-recommends dnf rpm createrepo-c
+cd "$(mktemp -d)"
+for name; do
+    printf '%s\n' "Name: $name" 'Version: 1' 'Release: 1' 'Summary: empty' 'License: MIT' \
+        'BuildArch: noarch' %description %files > spec
+    rpmbuild --quiet -bb --define '_rpmdir /srv/rpms' spec
+done
+createrepo_c --quiet /srv/rpms
+mkdir -p /etc/yum.repos.d /etc/selinux
+printf '%s\n' '[lab]' name=lab baseurl=file:///srv/rpms gpgcheck=0 > /etc/yum.repos.d/lab.repo
+echo SELINUX=enforcing > /etc/selinux/config
+chmod 700 /etc/libvirt
+rm /etc/debian_version
+"""
+"""Gives a Debian host RHEL's dnf, and a repository with empty packages of the given names."""
 
 
 class Site:
@@ -69,6 +89,9 @@ class Site:
     def states(self) -> dict[str, str]:
         """Return what a run of the script could change on each machine."""
         return {name: node.shell(STATE) for name, node in self.nodes.items()}
+
+    def script(self) -> str:
+        return self.type("onehost prepare --script 2> /dev/null")
 
     def can_log_in(self, source: str, target: str) -> bool:
         login = f"runuser -u oneadmin -- ssh -oBatchMode=yes {target} echo yes 2>&1 || true"
@@ -164,8 +187,7 @@ def test_the_printed_script_needs_no_root_login_anywhere(site: Site) -> None:
     site.hypervisors.publish_names(site.client)
     for node in site.nodes.values():
         node.shell("rm -rf /root/.ssh")
-    script = site.type("onehost prepare --script 2> /dev/null")
-    output = site.nodes["node3"].run("sh", "-c", script)
+    output = site.nodes["node3"].run("sh", "-c", site.script())
     command = output.rpartition("next: ")[2].replace("NAME", "node3")
     assert "not SHA256:x" in site.refused("onehost trust node3 --fingerprint SHA256:x")
     site.type(command)
@@ -216,3 +238,49 @@ def test_a_storage_host_gets_no_libvirt(site: Site) -> None:
     assert site.nodes["nas"].shell("command -v libvirtd sudo || true") == ""
     for name in ("nas", "node1"):
         assert site.type(f"onehost check {name}") == f"{name}: no problems found\n"
+
+
+def test_br_netfilter_stays_out_behind_a_firewall(site: Site) -> None:
+    node = site.nodes["node2"]
+    unloaded = 'mount -t tmpfs none /proc/sys/net; sh -c "$0" sh --plan'
+    plan = ("unshare", "--mount", "sh", "-ec", unloaded, site.script())
+    node.shell("nft flush ruleset")
+    assert "change: load br_netfilter" in node.run(*plan)
+    node.shell("iptables -P FORWARD DROP")
+    output = node.run(*plan)
+    assert "might cut off guests" in output
+    assert "change:" not in output
+
+
+def test_guests_of_another_user_are_left_alone(site: Site) -> None:
+    node = site.nodes["node2"]
+    node.shell(
+        """
+        sed -i '1i user = "libvirt-qemu"' /etc/libvirt/qemu.conf
+        systemctl restart libvirtd
+        echo '<domain type="qemu"><name>own</name><memory>9999</memory><os><type>hvm</type></os>
+            </domain>' | virsh define /dev/stdin
+        """
+    )
+    before = node.shell(STATE)
+    assert "would lose access to their disks" in site.refused("onehost prepare --yes node2")
+    assert node.shell(STATE) == before
+    node.shell("virsh undefine own; sed -i 1d /etc/libvirt/qemu.conf; systemctl restart libvirtd")
+
+
+def test_with_dnf_it_installs_the_packages_of_rhel_and_announces_selinux(site: Site) -> None:
+    node = site.nodes["node2"]
+    names = {it.dnf for it in requirements.PACKAGES if it.machine in ("", "x86_64")}
+    node.run("sh", "-ec", AS_RHEL, "sh", *names)
+    assert "WEAKEN THE HOST: make SELinux permissive" in site.refused("onehost prepare node2")
+    site.type("onehost prepare --yes node2")
+    assert set(node.shell("rpm --query --all --queryformat '%{NAME} '").split()) == names
+    assert node.shell("cat /etc/selinux/config") == "SELINUX=permissive\n"
+    node.shell("runuser -u oneadmin cat /etc/libvirt/qemu.conf")
+    assert "change:" not in node.run("sh", "-c", site.script())
+
+
+@pytest.mark.parametrize("is_storage", [False, True])
+def test_shellcheck_accepts_the_script(is_storage: bool) -> None:
+    script = build_script("ssh-ed25519 AAAA", is_storage=is_storage)
+    subprocess.run(["shellcheck", "-"], input=script, text=True, check=True)

@@ -18,9 +18,9 @@ _HOST_KEYS_MAX = 8
 _BEGIN = """exec 2>&1
 set -e
 umask 077
-mkdir -p ~/.ssh
+mkdir -p ~/.ssh ~/.oned
 cd ~/.ssh
-exec 9>> .lock
+exec 9>> ~/.oned/ssh.lock
 flock -w 10 9
 """
 _UPDATE = """update() {

@@ -48,14 +48,15 @@ def prepare(
     """
     from oned.cli.programs.onehost.script import build_script  # noqa: PLC0415 (slow to import)
 
+    users = _users(hosts)
     if prints:
+        names = list(users) or ["HOST..."]
         click.echo(build_script(trust.zone_key(session), is_storage=storage), nl=False)
-        names = " ".join(_users(hosts)) or "HOST..."
-        echo(f"Run this as root on each host. Then, here: onehost trust {names}", err=True)
+        command = " ".join(["onehost trust", *["--replace"] * replace, *["--yes"] * yes, *names])
+        echo(f"Run this as root on each host. Then, here: {command}", err=True)
         return
     if not hosts:
         raise click.UsageError("Name at least one host, or use --script.")
-    users = _users(hosts)
     machines = {name: trust.scan(session, name, replace=replace) for name in users}
     script = build_script(trust.zone_key(session), is_storage=storage)
     with ExitStack() as stack:

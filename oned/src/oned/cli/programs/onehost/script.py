@@ -148,7 +148,11 @@ fi
 has_default_network=$(ls /etc/libvirt/qemu/networks/default.xml 2> /dev/null || true)
 """
 
-_ENDING = """
+_ENDING = f"""
+if sshd -T 2> /dev/null | grep -E '^allow(users|groups) ' > "$work/allowed" &&
+    ! grep -qw {USER} "$work/allowed"; then
+    note 'sshd has AllowUsers or AllowGroups. If these do not cover {USER}, add it'
+fi
 for file in /etc/ssh/ssh_host_*_key.pub; do
     [ ! -e "$file" ] || echo "key: $(cut -d' ' -f1,2 "$file")"
 done
