@@ -5,7 +5,8 @@ terraform {
   }
 }
 
-# Reads OPENNEBULA_ENDPOINT, OPENNEBULA_USERNAME and OPENNEBULA_PASSWORD.
+# Reads OPENNEBULA_ENDPOINT, OPENNEBULA_USERNAME and OPENNEBULA_PASSWORD. For HTTPS, name the CA
+# that 'onezone connect' has saved: SSL_CERT_FILE=~/.one/trusted/HOST_2633/ca.crt terraform apply
 provider "opennebula" {}
 
 variable "image_path" {

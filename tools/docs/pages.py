@@ -83,20 +83,26 @@ def build_commands() -> str:
     return "\n".join(parts) + "\n"
 
 
+_WITHOUT_LOGIN = ("onezone connect",)
+"""The commands that lack the connection options of their program's other commands."""
+
+
 def build_program(name: str) -> str:
     """Every command of one program with its help."""
     command = PROGRAMS[name]
     contexts = list(walk(command, make_context(command, name, None)))
-    shared = _shared_options(contexts)
+    apart = [each for each in contexts if each.command_path in _WITHOUT_LOGIN]
+    shared = _shared_options([each for each in contexts if each not in apart])
+    exceptions = "".join(f" except `{each.info_name}`" for each in apart)
     parts = []
     for each in contexts:
         level = "#" if each.parent is None else "##"
         parts.append(f"{level} {each.command_path}\n")
-        parts.append(f"```text\n{_help(each, shared)}\n```\n")
+        parts.append(f"```text\n{_help(each, frozenset() if each in apart else shared)}\n```\n")
         if each.parent is None and len(shared) > 1:
             formatter = each.make_formatter()
             formatter.write_dl(sorted(shared))
-            parts.append(f"Every command of `{name}` also has these options:\n")
+            parts.append(f"Every command of `{name}`{exceptions} also has these options:\n")
             parts.append(f"```text\n{formatter.getvalue().rstrip()}\n```\n")
     return "\n".join(parts)
 

@@ -13,11 +13,22 @@ SECTIONS = {
         (
             "ONE_XMLRPC",
             f"the file `one_endpoint` {_PLACES}, else `{DEFAULT_ENDPOINT}`",
-            "API URL. On a server with HTTPS, the default is that server, with its CA.",
+            (
+                "API URL. `onezone connect` and `onezone set` write the file. On a server with"
+                " HTTPS, the default is that server."
+            ),
         ),
         ("ONE_AUTH", f"`one_auth` {_PLACES}", "File with `user:password` or `user:token`."),
         ("ONE_XMLRPC_TIMEOUT", f"{DEFAULT_TIMEOUT_SECONDS:g}", "Timeout of a call, in seconds."),
-        ("ONE_CERT_DIR", "the system's CAs", "Directory of trusted CA certificates."),
+        (
+            "ONE_CERT_DIR",
+            f"the endpoint's `trusted/HOST_PORT/ca.crt` {_PLACES}, else the system's CAs",
+            (
+                "Directory of trusted CA certificates. [`onezone connect`](../how-to/clients.md"
+                "#set-up-the-cli-tools) writes the file. On a server, the CA of `API_TLS` counts as"
+                " one of the system's."
+            ),
+        ),
         ("ONE_DISABLE_SSL_VERIFY", "", "`1` disables certificate verification. Insecure."),
         ("ONE_LISTCONF", "", "Name of a column set in `~/.one/cli/*.yaml`, for `list`."),
         ("ONE_PAGER", "`more`", "Pager for output that does not fit the terminal."),

@@ -81,6 +81,26 @@ async def test_a_plain_request_to_an_https_port_is_told_that_it_did_not_run(file
     assert b"Content-Length: %d\r\n" % len(body) in head
 
 
+@pytest.mark.parametrize(
+    ("request_head", "location"),
+    [
+        (b"GET /console/ HTTP/1.1\r\nHost: [::1]:2633", b"https://[::1]:2633/console/"),
+        (b"GET / HTTP/1.1\r\nHost: zone", None),  # https://zone would be another port
+        (b"GET / HTTP/1.1\r\nHost: zone:1/x", None),
+        (b"GET / HTTP/1.1\r\nHost: zone:1\r\nX-Forwarded-For: 192.0.2.1", None),
+        (b"POST / HTTP/1.1\r\nHost: zone:1", None),
+    ],
+)
+async def test_only_a_browser_is_redirected_to_https(files, request_head, location):
+    async with listening(files) as port:
+        reader, writer = await asyncio.open_connection("127.0.0.1", port)
+        writer.write(request_head + b"\r\nAccept: text/html,*/*\r\n\r\n")
+        answer = await reader.read()
+        writer.close()
+    assert answer.startswith(b"HTTP/1.1 307" if location else b"HTTP/1.1 400")
+    assert (b"Location: %b\r\n" % location if location else b"onezone connect") in answer
+
+
 async def test_silent_connections_make_room_for_a_client(files):
     async with listening(files, allows_plain=True) as port:
         silent = []
