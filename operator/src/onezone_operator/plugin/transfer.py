@@ -212,9 +212,12 @@ async def _execute(
     name = pod["metadata"]["name"]
     words = login.kubectl("exec", pod["metadata"]["namespace"])
     words += [name, f"--container={naming.BACKUP_CONTAINER}", *(["--stdin"] if stdin else [])]
-    process = await asyncio.create_subprocess_exec(
-        *words, "--", *command, stdin=stdin or asyncio.subprocess.DEVNULL, stdout=stdout
-    )
+    try:
+        process = await asyncio.create_subprocess_exec(
+            *words, "--", *command, stdin=stdin or asyncio.subprocess.DEVNULL, stdout=stdout
+        )
+    except OSError as error:
+        raise click.ClickException(f"kubectl cannot be run: {error.strerror}") from None
     try:
         if await process.wait():
             raise click.ClickException(f"the copy through pod {name} failed")
