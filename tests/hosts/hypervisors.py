@@ -10,12 +10,14 @@ import hashlib
 import os
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 from lab.goprograms import NotBuilt
 from lab.hostlab import guests
 from oned.agent.protocol import requirements
 from tests.hosts import debian
+from tests.hosts.debian import USUAL, Debian
 from tests.hosts.installed import Computer, InstalledLab, at_once
 from tests.hosts.lab import Machine
 
@@ -24,6 +26,8 @@ SHARED = (0, 1)
 """The datastores whose directories the machines share, as they would with NFS."""
 IMAGE = "/var/tmp/tiny.raw"
 """The lab's tiny guest on each machine. It needs 16 MiB, and counts its boots on its disk."""
+BARE = debian.WITHOUT_PYTHON[13]
+"""The latest Debian, with neither sshd nor Python."""
 
 _PACKAGES = (
     *("dnf", "rpm", "createrepo-c"),  # for the script's other branch
@@ -32,9 +36,11 @@ _PACKAGES = (
 _REPOSITORY = "srv/repository"
 
 _SETUP = f"""
-rm /etc/ssh/ssh_host_*
-ssh-keygen -A
-systemctl restart ssh
+if [ -e /usr/sbin/sshd ]; then
+    rm /etc/ssh/ssh_host_*
+    ssh-keygen -A
+    systemctl restart ssh
+fi
 rm -f /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/*proxy*
 echo 'deb [trusted=yes] file:/{_REPOSITORY} ./' > /etc/apt/sources.list
 echo force-unsafe-io > /etc/dpkg/dpkg.cfg.d/lab
@@ -68,12 +74,12 @@ class Hypervisors:
         self._shared = ""
         self.add(*names)
 
-    def add(self, *names: str) -> None:
+    def add(self, *names: str, system: Debian = USUAL) -> None:
         """Boot more machines. They know each other's names."""
         for name in names:
             disk = self._lab.folder(name) / "disk"
-            shutil.copytree(repository(), disk / _REPOSITORY, copy_function=_link)
-        computers = self._lab.boot_computers(*names)
+            shutil.copytree(repository(system), disk / _REPOSITORY, copy_function=_link)
+        computers = self._lab.boot_computers(*names, system=system)
         at_once(computers, _SETUP)
         # The lab's /mnt is the only folder that machines have in common.
         self._shared = self._shared or computers[0].shell("mktemp -d /mnt/shared.XXXXXX").strip()
@@ -120,20 +126,20 @@ class Hypervisors:
         return guests.tiny_boots(Path(f"/proc/{computer.pid}/root/tmp/boots.raw"))
 
 
-def repository() -> Path:
+def repository(system: Debian) -> Path:
     """Return the folder with what a host needs from Debian, as a flat apt repository.
 
     Raises:
         NotBuilt: it is not there yet.
     """
-    if not _place().exists():
+    if not _place(system).exists():
         raise NotBuilt("the hosts' packages are not there yet: python -m tests.hosts.hypervisors")
-    return _place()
+    return _place(system)
 
 
-def _place() -> Path:
+def _place(system: Debian) -> Path:
     """Return the repository's folder. It belongs to one root, whose versions it must match."""
-    wanted = " ".join((debian.root().name, *_PACKAGES))
+    wanted = " ".join((system.root().name, *_PACKAGES))
     return debian.CACHE / f"repository-{hashlib.sha256(wanted.encode()).hexdigest()[:12]}"
 
 
@@ -144,29 +150,33 @@ def _link(source: str, target: str) -> None:
         shutil.copy(source, target)
 
 
-def main() -> None:
-    """Download the packages that the usual Debian lacks, unless that is done."""
-    if os.geteuid() != 0 or not shutil.which("apt-get"):
-        print("note: tests of onehost prepare need root on Debian 12")
-        return
-    if _place().exists():
-        return
-    print("downloading QEMU and libvirt for the lab's plain hosts", flush=True)
-    made = _place().with_suffix(f".{os.getpid()}")
-    (made / "partial").mkdir(parents=True)
-    options = (
-        *("-qqy", "--download-only", "--no-install-recommends", "-oDebug::NoLocking=1"),
-        *(f"-oDir::State::status={debian.root()}/var/lib/dpkg/status", "-oAPT::Sandbox::User=root"),
-        *(
-            f"-oDir::Cache::archives={made}",
-            "-oDir::Cache::pkgcache=",
-            "-oDir::Cache::srcpkgcache=",
-        ),
-    )
-    subprocess.run(["apt-get", "-qq", "update"], check=False)  # Another may hold the lock.
-    subprocess.run(["apt-get", *options, "install", *_PACKAGES], check=True)
-    with (made / "Packages").open("w") as index:
-        for file in sorted(made.glob("*.deb")):
+def _download(system: Debian, folder: Path) -> None:
+    """Download the packages that ``system`` lacks into ``folder``, from its own sources."""
+    root = system.root()
+    (folder / "partial").mkdir(parents=True)
+    with tempfile.TemporaryDirectory() as lists:
+        options = {
+            "Dir::Etc::sourcelist": root / "etc/apt/sources.list",
+            "Dir::Etc::sourceparts": root / "etc/apt/sources.list.d",
+            "Dir::Etc::trustedparts": root / "etc/apt/trusted.gpg.d",
+            "Dir::State::status": root / "var/lib/dpkg/status",
+            "Dir::State::lists": lists,
+            "Dir::Cache": lists,
+            "Dir::Cache::archives": folder,
+            "APT::Sandbox::User": "root",
+            "Debug::NoLocking": 1,
+        }
+        apt = ("apt-get", "-qqy", *(f"-o{name}={value}" for name, value in options.items()))
+        subprocess.run([*apt, "update", "--error-on=any"], check=True)
+        wanted = ("--download-only", "--no-install-recommends", *_PACKAGES)
+        subprocess.run([*apt, "install", *wanted], check=True)
+    (folder / "partial").rmdir()
+
+
+def _index(folder: Path) -> None:
+    """Write the index of the packages in a folder."""
+    with (folder / "Packages").open("w") as index:
+        for file in sorted(folder.glob("*.deb")):
             plain = file.rename(file.with_name(file.name.replace("%", "_")))
             fields = subprocess.check_output(["dpkg-deb", "--field", plain], text=True)
             content = plain.read_bytes()
@@ -174,8 +184,20 @@ def main() -> None:
                 f"{fields.rstrip()}\nFilename: ./{plain.name}\nSize: {len(content)}\n"
                 f"SHA256: {hashlib.sha256(content).hexdigest()}\n\n"
             )
-    (made / "partial").rmdir()
-    made.rename(_place())
+
+
+def main() -> None:
+    if os.geteuid() != 0 or not shutil.which("mmdebstrap"):
+        print("note: tests of onehost prepare need root and mmdebstrap")
+        return
+    for system in (USUAL, BARE):
+        system.unpack()
+        if not _place(system).exists():
+            print(f"downloading QEMU and libvirt of Debian {system.release}", flush=True)
+            made = _place(system).with_suffix(f".{os.getpid()}")
+            _download(system, made)
+            _index(made)
+            made.rename(_place(system))
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ import pytest
 
 from oned.agent.protocol import requirements
 from oned.cli.programs.onehost.script import build_script
-from tests.hosts.hypervisors import IMAGE, Hypervisors
+from tests.hosts.hypervisors import BARE, IMAGE, Hypervisors
 from tests.hosts.installed import InstalledLab
 from tests.hosts.lab import unavailable, wait_until
 
@@ -33,6 +33,14 @@ stat -c '%n %y' /var/lib/dpkg/status /etc/passwd /etc/group /etc/sudoers.d/* \
     /etc/libvirt/qemu.conf /var/lib/one/.ssh/* 2>&1 || true
 systemctl show -p InvocationID libvirtd
 """
+
+AS_SERVER = """
+groupadd --system --gid 9869 oneadmin
+useradd --system --uid 9869 --gid oneadmin --home-dir /var/lib/one --shell /bin/bash oneadmin
+install -d -m 750 -o oneadmin -g oneadmin /var/lib/one
+runuser -u oneadmin -- sh -ec 'umask 077; mkdir ~/.ssh; printf %s "$0" > ~/.ssh/id_ed25519' "$0"
+"""
+"""Gives a machine the account of a server, and the zone's private key ``$0``."""
 
 AS_RHEL = r"""
 DEBIAN_FRONTEND=noninteractive apt-get install -qqy --no-install-recommends dnf rpm createrepo-c
@@ -126,9 +134,12 @@ def test_it_shows_the_changes_and_makes_none_unconfirmed(site: Site) -> None:
 
 
 def test_prepared_hosts_pass_the_check_and_run_a_guest(site: Site) -> None:
+    zone_key = (site.zone / "ssh/id_ed25519").read_text()
+    site.nodes["node2"].run("sh", "-ec", AS_SERVER, zone_key)
     addresses = site.nodes["node1"].shell("ip -o address")
     output = site.type("onehost prepare --yes node1 node2")
     assert site.nodes["node1"].shell("ip -o address") == addresses
+    assert site.nodes["node2"].shell("cat /var/lib/one/.ssh/id_ed25519") == zone_key
     commands = re.findall(r"onehost create .*", output)
     assert len(commands) == 2
     site.type("\n".join(commands))
@@ -183,7 +194,7 @@ def test_the_next_leader_knows_the_hosts(site: Site) -> None:
 
 
 def test_the_printed_script_needs_no_root_login_anywhere(site: Site) -> None:
-    site.hypervisors.add("node3")
+    site.hypervisors.add("node3", system=BARE)
     site.hypervisors.publish_names(site.client)
     for node in site.nodes.values():
         node.shell("rm -rf /root/.ssh")
@@ -191,7 +202,18 @@ def test_the_printed_script_needs_no_root_login_anywhere(site: Site) -> None:
     command = output.rpartition("next: ")[2].replace("NAME", "node3")
     assert "not SHA256:x" in site.refused("onehost trust node3 --fingerprint SHA256:x")
     site.type(command)
-    site.type("onehost create node3 -i qemu -v qemu")
+    # Its QEMU is newer, so it gets a cluster of its own.
+    site.type("onecluster create new; onehost create node3 -i qemu -v qemu --cluster new")
+    for old in ("node1", "node2"):
+        assert site.can_log_in(old, "node3")
+        assert site.can_log_in("node3", old)
+    site.type("onecluster adddatastore new system; onecluster adddatastore new default")
+    site.type("onevm create --name new --cpu 0.1 --memory 16 --disk tiny --hold")
+    site.type("onevm deploy new node3")
+    site.until("onevm show new", "RUNNING")
+    wait_until(lambda: site.hypervisors.boots(1) == 1, "the guest has booted")
+    site.type("onevm terminate --hard new")
+    site.until("onevm show 1", "DONE")
     for name in site.nodes:
         assert site.type(f"onehost check {name}") == f"{name}: no problems found\n"
 

@@ -24,7 +24,7 @@ exec 9>> ~/.oned/ssh.lock
 flock -w 10 9
 """
 _UPDATE = """update() {
-    touch "$1"
+    [ -e "$1" ] || touch "$1"
     file=$(readlink -f "$1")
     grep -avE " onezone:($2)\\$" "$file" > "$file.new" || [ $? = 1 ]
     cat >> "$file.new"
