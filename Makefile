@@ -140,11 +140,11 @@ check-generated: deps # fail if a generated file is out of date
 	$(RUN) tools.generate --check
 image: deps # build the images whose sources have changed
 	$(RUN) tools.artifacts.images
-package: deps # build packages of oned for Debian 12 and 13, in dist/ (PACKAGE_ARGS="--only 12")
+package: deps # build the .deb and the .rpm of oned, in dist/; needs Go and micromamba (PACKAGE_ARGS="--only deb")
 	$(RUN) tools.artifacts.packages $(PACKAGE_ARGS)
 sbom: deps # write bills of materials (CycloneDX) and a list of licences to dist/sbom
 	$(RUN) tools.artifacts.sbom
-release: deps ## build a release from a clean checkout into dist/; needs Docker, skopeo and Helm (TAG=v1.2.3)
+release: deps ## build a release from a clean checkout into dist/; needs Docker, skopeo, Helm, Go and micromamba (TAG=v1.2.3)
 	$(RUN) tools.artifacts.release --tag "$(TAG)"
 publish: deps ## push dist/ to REGISTRY=host/path, and sign it with COSIGN_KEY=file (MERGE=<dist/ of another architecture>)
 	$(RUN) tools.artifacts.publish --registry "$(REGISTRY)" --key "$(COSIGN_KEY)" --replace "$(REPLACE)" --merge $(MERGE)

@@ -26,6 +26,7 @@ __all__ = [
     "HELM",
     "KSTATUS",
     "KUBERNETES",
+    "NFPM",
     "S3_SERVER",
     "GoProgram",
     "NotBuilt",
@@ -54,11 +55,13 @@ class GoProgram:
         name: the binary's name.
         source: folder with `go.mod` and `go.sum`, and with `main.go` if the program is our own.
         package: its import path; None for a program that `kindlab` builds.
+        flags: for `go build`.
     """
 
     name: str
     source: Path
     package: str | None = "."
+    flags: tuple[str, ...] = QUICK_BUILD
 
     @property
     def path(self) -> Path:
@@ -94,7 +97,7 @@ class GoProgram:
             if self.path.exists():
                 return
             temporary = self.path.with_name(f".{self.path.name}")
-            self._compile("go", "build", *QUICK_BUILD, "-o", str(temporary), self.package)
+            self._compile("go", "build", *self.flags, "-o", str(temporary), self.package)
             temporary.replace(self.path)
 
     def module_folder(self, module: str) -> Path:
@@ -154,6 +157,10 @@ ACTIONLINT = GoProgram(
     "actionlint", ROOT / "tests" / "workflows", "github.com/rhysd/actionlint/cmd/actionlint"
 )
 KSTATUS = GoProgram("kstatus", ROOT / "tests" / "gitops" / "kstatus")
+NFPM = GoProgram(
+    "nfpm", ROOT / "packaging" / "nfpm", "github.com/goreleaser/nfpm/v2/cmd/nfpm", ("-trimpath",)
+)
+"""Optimised, since it compresses whole packages."""
 
 
 @contextmanager
@@ -176,7 +183,7 @@ def main() -> None:
     """Compile the programs that the command line names, or all."""
     known = {
         program.name: program
-        for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER, ACTIONLINT, KSTATUS)
+        for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER, ACTIONLINT, KSTATUS, NFPM)
     }
     for program in (known[name] for name in sys.argv[1:] or known):
         try:

@@ -43,7 +43,14 @@ jobs:
       - uses: azure/setup-helm@v4
         with:
           version: v3.19.5
-      - run: sudo apt-get update && sudo apt-get install --yes skopeo
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache-dependency-path: packaging/nfpm/go.sum
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: sudo apt-get update && sudo apt-get install --yes binutils skopeo
       - run: make release TAG="$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:

@@ -54,8 +54,9 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not folder.exists():
             made = tmp_path_factory.mktemp("package")
-            for file in packages.build(debian.RELEASE, [1, 2], folder=made, effort=1):
-                file.rename(made / f"{file.name.rpartition('~')[0][-1]}.deb")
+            built = packages.build(["deb"], [1, 2], folder=made, effort=0)
+            for (_, revision), file in built.items():
+                file.rename(made / f"{revision}.deb")
             made.rename(folder)
     return folder
 

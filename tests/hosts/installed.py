@@ -12,7 +12,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.hosts import debian
+from tests.hosts.debian import USUAL, Debian
 from tests.hosts.lab import Lab, Machine
 
 KINDS = ("--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup")
@@ -70,7 +70,7 @@ mkdir -p old
 pivot_root . old
 umount -l old
 echo ready
-exec env -i container=lab PATH=/usr/sbin:/usr/bin /sbin/init < /dev/null > /dev/null 2>&1
+exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin /sbin/init < /dev/null > /dev/null 2>&1
 """
 
 
@@ -82,20 +82,23 @@ class Computer(Machine):
         name: of the host.
         group: of its processes; unique on the machine that this runs on.
         shared: a folder that it has as `/mnt`.
+        system: what it boots.
     """
 
-    def __init__(self, folder: Path, name: str, group: str, shared: Path) -> None:
+    def __init__(
+        self, folder: Path, name: str, group: str, shared: Path, system: Debian = USUAL
+    ) -> None:
         self._inside: list[str] = []
         self._processes: list[subprocess.Popen[str]] = []
         self._group = group
-        words = (debian.root(), folder, name, group, shared)
+        words = (system.root(), folder, name, group, shared)
         holder = self.start("unshare", "--mount", "sh", "-c", GROUP, BOOT, *words)
         assert holder.stdout is not None
         assert holder.stdout.readline() == "ready\n"
         children = Path(f"/proc/{holder.pid}/task/{holder.pid}/children")
         self.pid = int(children.read_text())
         enter = ("nsenter", "-t", str(self.pid), *KINDS, "--root", "--wd")
-        self._inside = [*enter, "env", "-i", "PATH=/usr/sbin:/usr/bin", "HOME=/root"]
+        self._inside = [*enter, "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"]
 
     def wait_until_up(self) -> None:
         """Until systemd has started what there is."""
@@ -141,13 +144,13 @@ class InstalledLab(Lab):
         self._shared = shared
         self.computers: dict[str, Computer] = {}
 
-    def boot_computers(self, *names: str) -> list[Computer]:
+    def boot_computers(self, *names: str, system: Debian = USUAL) -> list[Computer]:
         """Switch hosts with systemd on, at the same time, with the files that they had."""
         for name in names:
             folder = self.folder(name)
             folder.mkdir(exist_ok=True)
             group = f"onezone-{folder.stat().st_ino}-{name}"
-            computer = self.computers[name] = Computer(folder, name, group, self._shared)
+            computer = self.computers[name] = Computer(folder, name, group, self._shared, system)
             self.connect(name, computer)
             # Nobody is there: that there is a way out tells a machine which address is its own.
             computer.run("ip", "route", "add", "default", "via", f"{self.subnet}.254")

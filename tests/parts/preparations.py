@@ -28,6 +28,8 @@ PREPARATIONS = {
     "stand-ins": "-m lab.hostlab prepare-stand-ins",
     "Ansible": "-m lab.ansible",
     "Debian machines": "-m tests.hosts.debian",
+    "Debian 11 to 13": "-m tests.hosts.debian --all",
+    "former package": "-m tests.hosts.former",
     "plain hosts": "-m tests.hosts.hypervisors",
     "registry": "-m lab.apt docker-registry skopeo",
     "cosign": "-m lab.conda cosign",

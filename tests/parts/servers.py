@@ -208,6 +208,15 @@ SERVERS = (
         inputs=(*ZONE, "cli", "packaging"),
     ),
     Part(
+        "packages",
+        "the `.deb` on Debian 11 to 13, the `.rpm` under `rpm`, and the upgrade of a zone from "
+        "the former release's package",
+        files("tests/hosts", "packages package_upgrade"),
+        needs=("network tools", "ShellCheck", "Debian 11 to 13", "former package"),
+        workers_per_cpu=0,
+        inputs=(*ZONE, "cli", "packaging"),
+    ),
+    Part(
         "publishing",
         "`make publish` with a real registry, two architectures and cosign",
         ("tests/publishing/",),

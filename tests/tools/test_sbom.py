@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.artifacts import sbom
+from tools.artifacts import interpreter, sbom
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -28,9 +28,23 @@ def test_every_locked_package_is_in_the_bill(distribution: str):
     assert bill == sbom.build(distribution), "the same sources give the same bill"
 
 
-@pytest.mark.parametrize("distribution", sbom.LOCKS)
-def test_everything_is_needed_by_something(distribution: str):
-    bill = sbom.build(distribution)
+@pytest.mark.parametrize("machine", interpreter.PLATFORMS)
+def test_the_packages_bill_adds_the_interpreter_of_the_images_and_its_libraries(machine: str):
+    listed = {each["name"]: each for each in sbom.build_for_packages(machine)["components"]}
+    assert all(listed[each["name"]] == each for each in sbom.build("oned")["components"])
+    minor = listed["python"]["version"].rpartition(".")[0]
+    assert f"ARG BASE_IMAGE=python:{minor}-slim" in (ROOT / "Dockerfile").read_text()
+    assert minor == interpreter.VERSION
+    licences = sbom.licences()
+    for name in ("python", "openssl", "libsqlite", "libexpat", "libzlib"):
+        assert re.fullmatch("[0-9a-f]{64}", listed[name]["hashes"][0]["content"])
+        licence = listed[name]["licenses"][0]["license"]["name"]
+        assert re.search(rf"^{name} {listed[name]['version']} +{licence}$", licences, re.MULTILINE)
+
+
+@pytest.mark.parametrize("name", [*sbom.LOCKS, *interpreter.PLATFORMS])
+def test_everything_is_needed_by_something(name: str):
+    bill = sbom.build(name) if name in sbom.LOCKS else sbom.build_for_packages(name)
     root = bill["metadata"]["component"]["bom-ref"]
     edges = {each["ref"]: each["dependsOn"] for each in bill["dependencies"]}
     reached, waiting = set(), [root]

@@ -1,33 +1,33 @@
-"""Builds Debian packages of oned, one for each Debian release.
-
-A package contains all locked dependencies, and needs only Debian's Python.
-"""
+"""Builds the .deb and the .rpm of oned. Both have the same files, with their own Python."""
 
 from __future__ import annotations
 
 import argparse
+import fcntl
+import itertools
+import os
+import platform
 import re
 import shutil
+import string
 import tempfile
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path
 
+from lab import goprograms
 from oned.config import default_text, for_member
 from tools import commands
-from tools.artifacts import wheels
+from tools.artifacts import interpreter, runtime, wheels
 from tools.artifacts.dist import DIST
 
-PYTHONS = {"12": "3.11", "13": "3.13"}
-"""Debian's release -> its Python."""
-
+FORMATS = ("deb", "rpm")
+DEBIAN_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 SOURCE = commands.ROOT / "packaging"
 NOVNC = wheels.CACHE / "novnc"
-HOME = "usr/lib/one/python"
-"""A virtual environment without pip, which holds all code and bytecode."""
 
 LAUNCHER = """\
-#!/{home}/bin/python3 -I
+#!{home}/bin/python3 -I
 import sys
 
 from {module} import {function}
@@ -41,50 +41,45 @@ EVERY_START = (
 )
 """Units that run while the server does."""
 
-SCRIPTS = ("postinst", "prerm", "postrm")
+SCRIPTS = ("preinstall", "postinstall", "preremove", "postremove", "posttrans")
 
 
 def build(
-    debian: str, revisions: Sequence[int] = (1,), *, folder: Path = DIST, effort: int = 9
-) -> list[Path]:
-    """Build the package for a Debian release, and return one file for each revision.
+    formats: Sequence[str] = FORMATS,
+    revisions: Sequence[int] = (1,),
+    *,
+    folder: Path = DIST,
+    effort: int = 6,
+) -> dict[tuple[str, int], Path]:
+    """Build packages for this machine's architecture, and return them by format and revision.
 
     Args:
-        debian: 12 or 13.
+        formats: deb, rpm or both.
         revisions: package revisions, all with the same content; a higher one is an upgrade.
         folder: where to write the files.
-        effort: zstd level, 1 to 19.
+        effort: gzip's level, 0 to 9.
     """
+    python = fetch()
     project = tomllib.loads((commands.ROOT / "oned" / "pyproject.toml").read_text())["project"]
-    architecture = commands.output("dpkg", "--print-architecture")
-    python = PYTHONS[debian]
-    packages = []
+    # With a tilde, dpkg and rpm sort a development build before its release.
+    version = project["version"].replace(".dev", "~dev")
     folder.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(prefix="package-", dir=folder) as made:
+    with tempfile.TemporaryDirectory(prefix="package-", dir=wheels.CACHE) as made:
         root = Path(made)
-        root.chmod(0o755)
-        _install_python(root, python, fetch(debian))
+        _install_python(root, python)
         for program, place in project["scripts"].items():
             _launcher(root / "usr/bin" / program, place)
         _install_units(root)
         _install_novnc(root / "usr/share/one/novnc")
         (root / "usr/share/one/oned.conf").write_text(settings())
-        size = sum(path.lstat().st_size for path in root.rglob("*")) // 1024
-        for revision in revisions:
-            # With a tilde, dpkg sorts a development build before its release.
-            version = f"{project['version'].replace('.dev', '~dev')}-{revision}~deb{debian}"
-            facts = {
-                "version": version,
-                "architecture": architecture,
-                "python": python,
-                "next_python": f"3.{int(python.partition('.')[2]) + 1}",
-                "size": size,
-            }
-            _describe(root / "DEBIAN", facts)
-            packages.append(folder / f"onezone_{version}_{architecture}.deb")
-            options = ("--root-owner-group", "-Zzstd", f"-z{effort}")
-            commands.run("dpkg-deb", *options, "--build", root, packages[-1], quiet=True)
-    return packages
+        _install_scripts(root / "scripts")
+        # Neither the builder's umask nor a wheel's modes may reach the package.
+        commands.run("chmod", "-R", "u=rwX,go=rX,a-s", root)
+        built = {}
+        for kind, revision in itertools.product(formats, revisions):
+            package = _pack(root, kind, version, revision, effort)
+            built[kind, revision] = Path(shutil.move(package, folder / package.name))
+        return built
 
 
 def settings() -> str:
@@ -95,13 +90,23 @@ def settings() -> str:
     return changed
 
 
-def fetch(debian: str) -> Path:
-    """Download the dependencies for a Debian release, so that its package builds offline."""
-    python = PYTHONS[debian]
-    folder = wheels.CACHE / f"wheels-{python}"
-    wheels.collect(python, [commands.ROOT / "requirements" / "oned.txt"], folder)
-    _fetch_novnc()
-    return folder
+def fetch() -> Path:
+    """Download and build the tools and dependencies, so that packages build offline.
+
+    Returns:
+        The folder of the Python, which lacks only oned.
+    """
+    commands.require("apt-get", "dpkg-deb")
+    wheels.CACHE.mkdir(exist_ok=True)
+    with (wheels.CACHE / "packages.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        python = runtime.prepare()
+        _fetch_novnc()
+    try:
+        goprograms.NFPM.build()
+    except goprograms.NotBuilt as error:
+        commands.fail(f"nfpm, which writes the packages, cannot be built: {error}")
+    return python
 
 
 def _fetch_novnc() -> None:
@@ -112,28 +117,11 @@ def _fetch_novnc() -> None:
             Path(made, "root").rename(NOVNC)
 
 
-def _install_python(root: Path, python: str, folder: Path) -> None:
-    home = root / HOME
-    packages = home / "lib" / f"python{python}" / "site-packages"
-    packages.mkdir(parents=True)
-    own = root / "own"
-    for wheel in (*folder.glob("*.whl"), wheels.build("oned", own)):
-        shutil.unpack_archive(wheel, packages, "zip")
-    shutil.rmtree(own)
-    for data in packages.glob("*.data"):
-        if any(it.is_file() and not it.match("man/*/*") for it in data.rglob("*")):
-            commands.fail(f"{data.name} needs an installer: unpacking the wheel is not enough")
-        shutil.rmtree(data)  # It has only manual pages.
-    compiler = shutil.which(f"python{python}")
-    if compiler and commands.answers(compiler, "-c", ""):
-        # The packaged sources never change, so Python need not check the bytecode against them.
-        options = ("-q", "-j", "0", "-s", root, "-p", "/", "--invalidation-mode", "unchecked-hash")
-        commands.run(compiler, "-m", "compileall", *options, packages)
-    (home / "bin").mkdir()
-    (home / "bin/python3").symlink_to(f"/usr/bin/python{python}")
-    (home / "pyvenv.cfg").write_text(
-        f"home = /usr/bin\ninclude-system-site-packages = false\nversion = {python}\n"
-    )
+def _install_python(root: Path, python: Path) -> None:
+    home = root / interpreter.HOME.relative_to("/")
+    shutil.copytree(python, home, symlinks=True, copy_function=os.link)
+    shutil.unpack_archive(wheels.build("oned", root / "wheel"), home / runtime.SITE, "zip")
+    runtime.compile_modules(home, runtime.SITE / "oned")
 
 
 def _install_novnc(target: Path) -> None:
@@ -146,36 +134,54 @@ def _install_novnc(target: Path) -> None:
 def _launcher(path: Path, place: str) -> None:
     module, _, function = place.partition(":")
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(LAUNCHER.format(home=HOME, module=module, function=function))
+    path.write_text(LAUNCHER.format(home=interpreter.HOME, module=module, function=function))
     path.chmod(0o755)
 
 
 def _install_units(root: Path) -> None:
-    units = root / "usr/lib/systemd/system"
-    shutil.copytree(SOURCE / "systemd", units)
-    wants = units / "opennebula.service.wants"
-    wants.mkdir()
+    shutil.copytree(SOURCE / "systemd", root / "units")
+    (root / "wants").mkdir()
     for unit in EVERY_START:
-        (wants / unit).symlink_to(f"../{unit}")
+        (root / "wants" / unit).symlink_to(f"../{unit}")
     shutil.copy2(SOURCE / "nightly-backup", root / "usr/lib/one")
 
 
-def _describe(folder: Path, facts: dict[str, object]) -> None:
-    folder.mkdir(exist_ok=True)
-    (folder / "control").write_text((SOURCE / "debian/control").read_text().format(**facts))
+def _install_scripts(folder: Path) -> None:
+    folder.mkdir()
     for name in SCRIPTS:
-        text = (SOURCE / "debian" / name).read_text().replace("{python}", str(facts["python"]))
-        (folder / name).write_text(text)
-        (folder / name).chmod(0o755)
+        text = (SOURCE / "maintainer-script").read_text()
+        (folder / name).write_text(text.replace("@SCRIPT@", name))
+
+
+def _pack(root: Path, kind: str, version: str, revision: int, effort: int) -> Path:
+    """Write a package of the files in ``root`` to that folder, and return it."""
+    machine = platform.machine()
+    architecture = DEBIAN_ARCHITECTURES[machine]
+    names = {
+        "deb": f"onezone_{version}-{revision}_{architecture}.deb",
+        "rpm": f"onezone-{version}-{revision}.{machine}.rpm",
+    }
+    declaration = string.Template((SOURCE / "nfpm.yaml").read_text()).substitute(
+        VERSION=version, REVISION=revision, ARCHITECTURE=architecture, EFFORT=effort
+    )
+    (root / "nfpm.yaml").write_text(declaration)
+    options = ("--packager", kind, "--target", names[kind])
+    commands.run("env", "-C", root, goprograms.NFPM.binary(), "package", *options, quiet=True)
+    return root / names[kind]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=PYTHONS, help="one release of Debian")
+    parser.add_argument(
+        "--only",
+        choices=FORMATS,
+        type=lambda word: "deb" if word in ("11", "12", "13") else word,
+        help="one format; a release of Debian, such as 12, means deb",
+    )
     parser.add_argument("--revision", type=int, default=1, help="of the package, 1 unless given")
     given = parser.parse_args()
-    for debian in [given.only] if given.only else PYTHONS:
-        print(*build(debian, [given.revision]))
+    for package in build([given.only] if given.only else FORMATS, [given.revision]).values():
+        print(package)
 
 
 if __name__ == "__main__":

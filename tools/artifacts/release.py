@@ -13,7 +13,7 @@ from tools.artifacts.dist import DIST, Release
 from tools.envs import clusters
 from tools.test_status import Record
 
-PROGRAMS = ("git", "tar", "docker", "skopeo", "helm", "dpkg-deb", "apt-get")
+PROGRAMS = ("git", "tar", "docker", "skopeo", "helm", "dpkg")
 
 
 def build(release: Release) -> None:
@@ -30,9 +30,8 @@ def build(release: Release) -> None:
     archive = folder / f"kubectl-onezone-{version}-linux-{architecture}.tar.gz"
     plugin.build(wheels.build("operator", folder), archive, release.source.time)
 
-    for debian in packages.PYTHONS:
-        commands.say(f"building the package for Debian {debian}")
-        (package,) = packages.build(debian, folder=folder)
+    commands.say("building the .deb and the .rpm")
+    for package in packages.build(folder=folder).values():
         # GitHub renames an attachment with a tilde, which would then not match its checksum.
         package.rename(package.with_name(package.name.replace("~", ".")))
 
@@ -51,7 +50,7 @@ def main() -> None:
     source = checkout.check(commands.ROOT, tag)
     clusters.find_programs()
     commands.require(*PROGRAMS)
-    wheels.CACHE.mkdir(exist_ok=True)
+    packages.fetch()  # First, because it says which of its own tools are missing.
     with tempfile.TemporaryDirectory(prefix="release-", dir=wheels.CACHE) as scratch:
         release = Release(Path(scratch, "dist"), source)
         release.folder.mkdir()

@@ -1,7 +1,7 @@
-"""Writes a CycloneDX bill of materials for each distribution, and a list of licences.
+"""Writes a CycloneDX bill of materials for each distribution and package, and a list of licences.
 
 Names, versions, hashes and dependents come from the lock files. Licences come from the installed
-packages, which are the locked ones.
+packages, which are the locked ones, and for the interpreter and its libraries from their lock file.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from tools import commands
+from tools.artifacts import interpreter
 
 LOCKS = {"oned": "oned", "onezone-operator": "operator"}
 """Distribution -> its folder, and the name of its lock file."""
@@ -108,6 +109,38 @@ def build(distribution: str) -> dict[str, Any]:
     }
 
 
+def build_for_packages(machine: str) -> dict[str, Any]:
+    """Return the bill of the .deb and the .rpm of an architecture: oned's, and their Python."""
+    bill, pins = build("oned"), interpreter.pins(machine)
+    oned = bill["metadata"]["component"]
+    root = f"pkg:generic/onezone@{oned['version']}?arch={machine}"
+    references = {pin.name: pin.reference for pin in pins}
+    needs = {root: [oned["bom-ref"], references["python"]]}
+    needs |= {pin.reference: [references[name] for name in pin.needs] for pin in pins}
+    serial = uuid.uuid5(uuid.NAMESPACE_URL, f"{bill['serialNumber']} {pins}")
+    return bill | {
+        "serialNumber": f"urn:uuid:{serial}",
+        "metadata": {"component": oned | {"bom-ref": root, "name": "onezone", "purl": root}},
+        "components": [oned, *bill["components"], *map(_conda_component, pins)],
+        "dependencies": [
+            *({"ref": reference, "dependsOn": used} for reference, used in needs.items()),
+            *bill["dependencies"],
+        ],
+    }
+
+
+def _conda_component(pin: interpreter.Pin) -> dict[str, Any]:
+    return {
+        "type": "platform" if pin.name == "python" else "library",
+        "bom-ref": pin.reference,
+        "name": pin.name,
+        "version": pin.version,
+        "purl": pin.reference,
+        "licenses": [{"license": {"name": pin.licence}}],
+        "hashes": [{"alg": "SHA-256", "content": pin.sha256}],
+    }
+
+
 def _component(package: Package) -> dict[str, Any]:
     component: dict[str, Any] = {
         "type": "library",
@@ -137,6 +170,11 @@ def licences() -> str:
         for folder in LOCKS.values()
         for each in read_lock(commands.ROOT / "requirements" / f"{folder}.txt")
     }
+    found |= {
+        (pin.name, pin.version, pin.licence)
+        for machine in interpreter.PLATFORMS
+        for pin in interpreter.pins(machine)
+    }
     width = max(len(f"{name} {version}") for name, version, _ in found)
     lines = [f"{f'{name} {version}':<{width}}  {text}" for name, version, text in sorted(found)]
     return "\n".join(lines) + "\n"
@@ -144,7 +182,9 @@ def licences() -> str:
 
 def write(folder: Path) -> list[Path]:
     """Write the bills and the list of licences, and return the files."""
-    texts = {f"{name}.cdx.json": json.dumps(build(name), indent=2) + "\n" for name in LOCKS}
+    bills = {name: build(name) for name in LOCKS}
+    bills |= {f"onezone-{each}": build_for_packages(each) for each in interpreter.PLATFORMS}
+    texts = {f"{name}.cdx.json": json.dumps(bill, indent=2) + "\n" for name, bill in bills.items()}
     texts["licences.txt"] = licences()
     folder.mkdir(parents=True, exist_ok=True)
     for name, text in texts.items():

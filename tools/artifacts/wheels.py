@@ -11,7 +11,9 @@ from pathlib import Path
 
 from tools import commands
 
-GLIBC = ("manylinux2014", *(f"manylinux_2_{minor}" for minor in range(17, 35)))
+OLDEST_GLIBC = (2, 31)
+"""Debian 11's, the oldest of the systems that the packages are for."""
+GLIBC = ("manylinux2014", *(f"manylinux_2_{minor}" for minor in range(17, OLDEST_GLIBC[1] + 1)))
 """pip takes only the tags that it is given, and a project's may differ by architecture."""
 CACHE = commands.ROOT / "build"
 """Holds what builds download."""
@@ -39,7 +41,7 @@ def collect(version: str, locks: Sequence[Path], folder: Path) -> None:
         folder: emptied before the download.
     """
     content = hashlib.sha256(
-        version.encode() + b"".join(lock.read_bytes() for lock in locks)
+        f"{version} {GLIBC}".encode() + b"".join(lock.read_bytes() for lock in locks)
     ).hexdigest()
     stamp = folder / ".content"
     if stamp.exists() and stamp.read_text() == content:
