@@ -9,7 +9,6 @@ import pytest
 from lxml import etree
 from playwright.sync_api import expect
 
-from lab.cloudlab.cloud import settle
 from oned.cli.client import ApiError
 from oned.cli.server.local_zone import LocalZone
 from tests.console.demo import Demo
@@ -122,7 +121,6 @@ def test_users_move_and_transfer_ownership_in_the_cloud_of_make_run(local, visit
     password = local.session.partition(":")[2]
     assert set(owners(local, "image")) == {"demo", "installer-iso", "rescue-iso"}
     local.call("image.allocate", "NAME=data TYPE=DATABLOCK SIZE=8", 100, session=f"erik:{password}")
-    settle(lambda: "will be retried" not in local.call("vm.log", 4))
     local.call("group.quota", 101, "VM=[VMS=0]")
     admin = visit(local.url_of(local.followers()[0]), local.session)
     dialog = admin.page.get_by_role("dialog")
