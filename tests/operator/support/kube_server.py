@@ -89,7 +89,11 @@ class KubeServer:
     async def _write(self, request: web.Request, kind: str, rest: list[str]) -> web.Response:
         self.written.append(f"{request.method} {request.path}")
         body: dict[str, Any] = await request.json()
+        if request.method == "DELETE":
+            return web.json_response(self.world.objects.pop((kind, rest[0])))
         if request.method == "POST":
+            if kind == "Pod":
+                body["status"] = {"phase": "Running"}
             name = body["metadata"]["name"]
             if (kind, name) in self.world.objects:
                 return _failure(409, f"{name} exists")

@@ -153,7 +153,7 @@ async def _find_check(kube: KubeReader, zone: OneZone) -> Manifest | str:
         raise click.ClickException("you may not list Jobs")
     prefix = naming.check_job_name(zone.name, "")
     if jobs := [job for job in listed if job["metadata"]["name"].startswith(prefix)]:
-        return max(jobs, key=lambda job: job["metadata"]["creationTimestamp"])
+        return max(jobs, key=lambda job: job["metadata"].get("creationTimestamp", ""))
     raw = await gather.read_one(kube, zone.namespace, zone.name)
     return gather.parse_zone(raw).status.plan.message
 
