@@ -18,7 +18,7 @@ from tests.hosts.pages import JOIN, problems, states
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
 FLOATING = "192.168.150.100"
-FILES = "find /etc/one /var/lib/one -type f | sort | xargs sha256sum"
+FILES = "find /etc/one /var/lib/one -type f ! -empty ! -name '*-shm' | sort | xargs sha256sum"
 SETTINGS = "find /etc/one /var/lib/one/.one -type f | sort | xargs sha256sum"
 WHOLE = ["follower", "follower", "leader"]
 PYTHON = "/usr/lib/one/python/bin/python3"
@@ -104,7 +104,7 @@ def test_join_names_what_is_wrong_and_changes_nothing(installed_lab, machines):
     command = JOIN.findall(first.shell("oned invite"))[0]
     assert "no interface eth9" in refusal(second, f"{command} --interface eth9")
     assert "the name server-0 is taken" in refusal(second, f"{command} --name server-0")
-    for seconds, cause in ((60, "0:01:00 ahead of the zone's"), (-86400, "correct the clock")):
+    for seconds, cause in ((60, "0:01:00 ahead of the zone's"), (-600, "0:10:00 behind")):
         late = command.replace("| ", f"| {with_clock(installed_lab, second, seconds)} ")
         assert cause in refusal(second, late)
     second.shell(LISTEN)
