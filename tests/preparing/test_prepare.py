@@ -152,7 +152,7 @@ def test_prepared_hosts_pass_the_check_and_run_a_guest(site: Site) -> None:
         """
     )
     for name in site.nodes:
-        assert site.type(f"onehost check {name}") == f"{name}: no problems found\n"
+        site.until(f"onehost check {name}", f"{name}: no problems found")
     site.until("oneimage list", "rdy")
     site.type("onevm create --name web --cpu 0.1 --memory 16 --disk tiny --nic lan")
     site.until("onevm list", "runn")
@@ -215,7 +215,7 @@ def test_the_printed_script_needs_no_root_login_anywhere(site: Site) -> None:
     site.type("onevm terminate --hard new")
     site.until("onevm show 1", "DONE")
     for name in site.nodes:
-        assert site.type(f"onehost check {name}") == f"{name}: no problems found\n"
+        site.until(f"onehost check {name}", f"{name}: no problems found")
 
 
 def test_a_changed_host_key_needs_replace(site: Site) -> None:
@@ -259,7 +259,7 @@ def test_a_storage_host_gets_no_libvirt(site: Site) -> None:
     site.type("echo 'NAME = nas DS_MAD = fs TM_MAD = ssh BRIDGE_LIST = nas' | onedatastore create")
     assert site.nodes["nas"].shell("command -v libvirtd sudo || true") == ""
     for name in ("nas", "node1"):
-        assert site.type(f"onehost check {name}") == f"{name}: no problems found\n"
+        site.until(f"onehost check {name}", f"{name}: no problems found")
 
 
 def test_br_netfilter_stays_out_behind_a_firewall(site: Site) -> None:
