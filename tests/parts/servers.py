@@ -208,6 +208,14 @@ SERVERS = (
         inputs=(*ZONE, "cli", "packaging"),
     ),
     Part(
+        "installation",
+        "`oned bootstrap`, `join` and `harden`; the installation page, up to a guest and a restore",
+        files("tests/hosts", "bootstrap installation_page"),
+        needs=("network tools", "host lab", "Debian machines", "plain hosts"),
+        workers_per_cpu=0,
+        inputs=(*ZONE, "cli", "packaging", "host-checks"),
+    ),
+    Part(
         "packages",
         "the `.deb` on Debian 11 to 13, the `.rpm` under `rpm`, and the upgrade of a zone from "
         "the former release's package",

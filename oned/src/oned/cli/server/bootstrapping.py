@@ -29,7 +29,7 @@ from oned.errors import JoinError
 from oned.leader_hooks.addresses import Floating
 from oned.net import pki
 from oned.net.endpoint import located
-from oned.net.pki.files import PUBLIC, load_certificate, write
+from oned.net.pki.files import API_CERTIFICATE, PUBLIC, load_certificate, write
 from oned.server import identity
 from oned.server.enrolment import first_server, joining
 from oned.server.enrolment.invitations import VALID_SECONDS
@@ -39,10 +39,12 @@ from oned.server.installation import checks, network, settings
 from oned.server.installation.choices import Choices
 from oned.server.sealing.layout import Layout
 from oned.storage import durability_note
+from oned.storage.sealed import keys
 
 MARKER = ".bootstrap"
 _BEGUN = b"begun\n"
 _DONE = b"done\n"
+_START_OVER = "To start over, see 'Uninstall' in docs/how-to/operate-on-bare-metal.md"
 _ANSWER_SECONDS = 15.0
 _POLL_SECONDS = 0.1
 
@@ -117,18 +119,23 @@ def _require_empty(machine: Layout) -> None:
     if database.exists():
         raise JoinError(
             f"This machine already has a database, {database}. Nothing was changed. To prepare its"
-            " zone for production, run 'oned harden'"
+            f" zone for production, run 'oned harden'. {_START_OVER}"
         )
     remains = [
         durability_note.path_of(database),
         machine.folders["ca"] / pki.AUTHORITY_KEY,
         *sorted(machine.folders["peers"].glob("*.crt")),
+        machine.etc / keys.FOLDER / keys.SEALING_KEY,
     ]
+    tls = machine.config.api_tls
+    certificate = tls.certificate if tls else machine.etc / "tls" / API_CERTIFICATE
+    if not joining.is_users_own(certificate):
+        remains.append(certificate)
     if found := [str(path) for path in remains if path.exists()]:
         raise JoinError(
             f"This machine has files of a zone, but not its database: {', '.join(found)}. Nothing"
-            " was changed. Join that zone again, or restore its backup. For a new zone, first move"
-            " those files away"
+            " was changed. Join that zone again, or restore its backup."
+            f" {_START_OVER}"
         )
 
 

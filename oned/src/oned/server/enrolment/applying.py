@@ -18,7 +18,7 @@ from oned.config import Config, load_environment, parse_config
 from oned.errors import JoinError, PeerError
 from oned.net import pki
 from oned.net.endpoint import is_own
-from oned.net.pki.files import load_certificate, load_key
+from oned.net.pki.files import load_key
 from oned.server.enrolment import calls, joining, messages
 from oned.server.enrolment.calls import Address
 from oned.server.enrolment.open_invitations import Applicant
@@ -98,7 +98,10 @@ def _former_identity(
                 name = holder.name
                 key_path = key_path if key_path.exists() else certificate.with_suffix(".key")
                 break
-    return name, load_key(key_path) if key_path.exists() else None
+    try:
+        return name, load_key(key_path)
+    except PeerError:
+        return name, None
 
 
 def _adapted(offer: messages.Offer, path: Path, host: str, choices: Choices) -> str:
@@ -181,14 +184,7 @@ def install(application: Application, environ: Mapping[str, str]) -> joining.Ser
     joined = calls.call(application.address, context, messages.ADMIT, question, messages.Joined)
     joined = msgspec.structs.replace(joined, settings=application.offer.settings)
     server = joining.settle(joined, application.authority, path, environ)
-    if (tls := server.config.api_tls) and not _is_foreign(tls.certificate):
+    if (tls := server.config.api_tls) and not joining.is_users_own(tls.certificate):
         certificate = joined.api_certificate.encode()
         joining.install_api_certificate(tls, api_key, certificate, joined.authorities.encode())
     return replace(server, environment=replace(server.environment, server_name=name))
-
-
-def _is_foreign(certificate: Path) -> bool:
-    """Return True if the file has a certificate that no zone's CA has issued: the user's own."""
-    if not certificate.exists():
-        return False
-    return not load_certificate(certificate).issuer.rfc4514_string().startswith("CN=zone ")

@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned import private
-from oned.config import ApiTlsSettings, Config, Environment, load_environment, parse_config
+from oned.config import ApiTlsSettings, Config, Environment, load_environment, parse_config, profile
 from oned.errors import JoinError
 from oned.net import pki
 from oned.net.pki import ssh
@@ -153,6 +153,13 @@ def install_api_certificate(
     write(files.certificate, certificate, PUBLIC)
 
 
+def is_users_own(certificate: Path) -> bool:
+    """Return True if the file exists, and has a certificate that no zone's CA has issued."""
+    if not certificate.exists():
+        return False
+    return not load_certificate(certificate).issuer.rfc4514_string().startswith("CN=zone ")
+
+
 def _left_out(joined: messages.Joined) -> tuple[str, ...]:
     """Return a line, with the reason, for each hook script that the join does not install."""
     if joined.scripts is None:
@@ -174,8 +181,9 @@ def own_name(database: Path) -> str:
 def _retire_other_authority(config: Config, zone_uuid: str) -> list[Path]:
     """Rename this machine's CA directory if it belongs to a zone other than ``zone_uuid``.
 
-    The API's certificate files that this CA issued are renamed too. Returns the new paths. The CA
-    is checked by itself, because a restored backup may have replaced that zone's database already.
+    The API's certificate files that this CA issued are renamed too, and so is that zone's recovery
+    key, which must not be taken for the new zone's. Returns the new paths. The CA is checked by
+    itself, because a restored backup may have replaced that zone's database already.
     """
     directory = config.path.with_name("ca")
     if not (directory / pki.AUTHORITY_CERTIFICATE).exists():
@@ -189,7 +197,8 @@ def _retire_other_authority(config: Config, zone_uuid: str) -> list[Path]:
         for path in api_files
         if path and path.exists() and pki.has_issued(former, load_certificate(path))
     ]
-    return [_move_aside(path) for path in dict.fromkeys((*issued, directory))]
+    key = filter(Path.exists, [config.path.with_name(profile.RECOVERY_KEY)])
+    return [_move_aside(path) for path in dict.fromkeys((*issued, *key, directory))]
 
 
 def retire_certificates(directory: Path, *, keep: str, suffix: str = BEFORE) -> list[Path]:
