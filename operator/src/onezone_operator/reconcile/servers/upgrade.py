@@ -37,7 +37,7 @@ ZONE_LEVELS: dict[tuple[int, int], int] = {
     (0, 4): 5,
     (0, 5): 6,
     (0, 6): 7,
-    (0, 7): 7,
+    (0, 7): 8,
 }
 """The highest zone level that a minor version can open."""
 
