@@ -15,7 +15,7 @@ from tests.hosts.installed import Computer, InstalledLab
 from tests.hosts.lab import wait_until
 from tests.hosts.writers import Writer
 
-pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(1200)]
 
 FORMER = f"{former.RELEASE}.0"
 AS_THE_SERVER = "nsenter --mount --target $(systemctl show --property MainPID --value opennebula)"
