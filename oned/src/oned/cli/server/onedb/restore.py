@@ -282,7 +282,7 @@ def restore_backup(
         echo(line)
     echo(f"{place} {'would be ' if dry_run else ''}restored up to entry {outcome.index}.")
     if rebuilds:
-        echo("Start oned; add the other servers with 'onezone server-add'.")
+        echo("Start oned; 'oned invite' then prints the command for the other servers.")
         echo(_how_it_starts(outcome.zone_id, standby=standby, inactive=inactive))
     elif target is None and not dry_run:
         assert outcome.header is not None
