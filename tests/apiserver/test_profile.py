@@ -12,6 +12,8 @@ from lab.goprograms import KUBERNETES
 from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import wait_until
 
+pytestmark = pytest.mark.timeout(600)
+
 PROFILE = {"replicas": 1, "profile": "Production"}
 OFF = {"tls": {"enabled": False}, "protectCredentials": False}
 
@@ -53,9 +55,9 @@ def test_only_a_false_in_an_applied_manifest_wins(lab: Lab, side: str):
             is_current = status["observedGeneration"] == live["metadata"]["generation"]
             return is_current and status.get("profile", {}).get("turnedOff") == turned_off
 
-        wait_until(is_reported, f"turned off: {turned_off}")
+        wait_until(is_reported, f"turned off: {turned_off}", 180)
 
-    operator = lab.operator(namespace, namespaces=namespace, steady_seconds="0.5")
+    operator = lab.operator(namespace, namespaces=namespace, steady_seconds="1")
     try:
         apply(zone(namespace, {"replicas": 1}), None)
         apply(zone(namespace, PROFILE), [])
