@@ -146,9 +146,10 @@ def test_the_files_suit_debian_11_and_need_no_compiling(built: Path, tmp_path: P
     assert {"python3.14", "libssl.so.3", "libsqlite3.so.0"} < {it.name for it in binaries}
     headers = subprocess.check_output(["objdump", "--private-headers", *binaries], text=True)
     # Debian 11 has glibc 2.31 and GCC 10. RHEL 9 has glibc 2.34 and GCC 11.
-    for library, limit in {"GLIBC": (2, 31), "GLIBCXX": (3, 4, 28), "GCC": (7, 0, 0)}.items():
-        versions = re.findall(rf"0x00 \d+ {library}_([\d.]+)$", headers, re.MULTILINE)
-        assert max(tuple(map(int, each.split("."))) for each in versions) <= limit
+    limits = {"GLIBC": (2, 31), "GCC": (7, 0, 0), "GLIBCXX": (3, 4, 28), "CXXABI": (1, 3, 12)}
+    used = re.findall(rf"0x0\d \d+ ({'|'.join(limits)})_([\d.]+)$", headers, re.MULTILINE)
+    assert ("GLIBC", "2.17") in used
+    assert {it for it in used if tuple(map(int, it[1].split("."))) > limits[it[0]]} == set()
     assert "GLIBC_ABI" not in headers
 
     assert {it.stat().st_mode & 0o7777 for it in files} == {0o644, 0o755}
