@@ -71,7 +71,7 @@ def test_servers_are_upgraded_in_turn_and_one_is_rolled_back(
     for server in front_end.lab.computers.values():
         assert server.shell("ls -d /usr/lib/one/python/lib/python*").count("\n") == 1
         server.shell("systemctl start opennebula-renew opennebula-backup")
-        assert server.shell("systemctl --failed --no-legend 'opennebula*'") == ""
+        assert server.shell("systemctl list-units --failed --no-legend 'opennebula*'") == ""
         log = server.shell("cat /var/log/one/oned.log; journalctl -u opennebula")
         assert "ImportError" not in log
         assert "ModuleNotFoundError" not in log
