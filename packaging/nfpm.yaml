@@ -14,15 +14,15 @@ description: |-
   Three or five servers replicate its database with Raft, and the leader has the
   floating IP. The package has its own Python.
 conflicts: [opennebula, opennebula-common, opennebula-tools]
-# `onezone serversync` runs ssh. The server has its own client.
+# `onehost prepare` and `onezone serversync` run ssh. The server has its own client.
 overrides:
   deb:
     depends: [libc6 (>= 2.31), libgcc-s1, libstdc++6, ca-certificates, tzdata, passwd]
-    suggests: [openssh-client]
+    recommends: [openssh-client]
   rpm:
     # Debian calls the last five essential. nightly-backup and the scripts run their programs.
     depends: [glibc >= 2.31, libgcc, libstdc++, ca-certificates, tzdata, shadow-utils, /bin/sh, coreutils, findutils, grep, sed, util-linux]
-    suggests: [openssh-clients]
+    recommends: [openssh-clients]
 
 contents:
   - {src: usr/bin/*, dst: /usr/bin/}
