@@ -17,7 +17,7 @@ from tests.oned.processes.sites import Sites
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
-LEVELS = {"0.4": 5, "0.5": 6}
+LEVELS = {"0.4": 5, "0.5": 6, "0.6": 7}
 ONLY_0_4 = pytest.mark.parametrize("release", ["0.4"])
 """For the tests of something that 0.4 lacks."""
 TRANSFER_SECONDS = 10

@@ -40,6 +40,7 @@ def test_two_commands_make_a_zone_that_a_client_can_verify(site, machines):
         first.serve("serve")
         first.serve("pki", "serve")
     assert "lacks the package's units" in said
+    assert (first.etc / "peers" / "a.crt").exists()
     ((token, place),) = re.findall(r"echo (\S+) \| oned join (\S+)", said)
     (connect,) = re.findall(r"onezone (connect .*)", said)
     client.environment["HOME"] = str(client.home)

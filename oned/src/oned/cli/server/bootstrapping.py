@@ -23,7 +23,7 @@ from oned.cli.client import Client, ClientError
 from oned.cli.server import inviting, protecting, units
 from oned.cli.settings import settings as load_settings
 from oned.cli.terminal import echo
-from oned.config import default_text, kinds, load_environment, parse_config
+from oned.config import DEFAULT_PATH, default_text, kinds, load_environment, parse_config
 from oned.constants import CA_PORT, RPC_PORT
 from oned.errors import JoinError
 from oned.leader_hooks.addresses import Floating
@@ -104,7 +104,10 @@ def _alone(path: Path) -> Iterator[None]:
 
 
 def _text(path: Path) -> str:
-    return textfiles.read_text(path) if path.exists() else default_text()
+    """Return the text of oned.conf, or the defaults with their files beside ``path``."""
+    if path.exists():
+        return textfiles.read_text(path)
+    return default_text().replace(f'"{DEFAULT_PATH.parent}/', f'"{path.parent}/')
 
 
 def _present_settings(path: Path) -> Layout:
