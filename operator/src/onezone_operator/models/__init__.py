@@ -12,7 +12,7 @@ reconciliation has read from Kubernetes and the servers).
 - ``nodes``, ``refusals``, ``lease``, ``import_report``: further observed state.
 - ``zone_config``, ``config_rules``: validation of spec.config.
 - ``crd``, ``tenant_roles``: the sources of the generated CRDs and RBAC rules.
-- ``base``, ``quantity``: shared types and helpers.
+- ``base``, ``metadata``, ``quantity``: shared types and helpers.
 
 Each other module defines a section of a OneZone's spec.
 """

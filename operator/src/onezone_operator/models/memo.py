@@ -6,15 +6,13 @@ Anyone who may edit a resource may edit its memo, so each reader checks what it 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from pydantic import Field, ValidationError
 
 from onezone_operator.models.base import Model
+from onezone_operator.models.metadata import Metadata
 from onezone_operator.naming import MEMO_ANNOTATION
-
-if TYPE_CHECKING:
-    from onezone_operator.models.onezone import Metadata
 
 RESTORED_LABEL: Final = "velero.io/restore-name"
 """Set by Velero. It reveals a restored resource that was saved before it had a memo."""

@@ -33,12 +33,13 @@ from onezone_operator.models.federation import Federation
 from onezone_operator.models.hooks import Events, Hooks
 from onezone_operator.models.jobs import Jobs
 from onezone_operator.models.ldap import Ldap
+from onezone_operator.models.metadata import Metadata as Metadata  # noqa: PLC0414 (re-exported)
 from onezone_operator.models.networkpolicy import Cidr, NetworkPolicy
 from onezone_operator.models.oidc import Oidc
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.pods import ENTRIES_MAX, Pods
-from onezone_operator.models.profile import apply_profile, find_profile
+from onezone_operator.models.profile import build_values, find_profile, read_applied, recall
 from onezone_operator.models.profile_status import ProfileName, ProfileStatus
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Resources, Scheduling
@@ -292,19 +293,6 @@ class OneZoneSpec(Model):
         return self.events.enabled or self.has_companions
 
 
-class Metadata(Model):
-    """The part of an object's metadata that the operator uses."""
-
-    name: str
-    namespace: str
-    uid: str
-    generation: int = 0
-    resource_version: str = ""
-    deletion_timestamp: str | None = None
-    annotations: dict[str, str] = Field(default_factory=dict)
-    labels: dict[str, str] = Field(default_factory=dict)
-
-
 class OneZone(Model):
     """An OpenNebula front-end that survives the loss of its servers."""
 
@@ -373,15 +361,33 @@ class OneZone(Model):
         if self.profile is not None:
             return self
         unsealed = self.unsealed
-        profile = find_profile(self, inherited or (unsealed.profile if unsealed else None))
+        inherited = inherited or (unsealed.profile if unsealed else None)
+        recorded = self.status.profile or recall(self.metadata)
+        if not (self.spec.profile or recorded or inherited):  # Dumping the spec takes time.
+            return self
+        profile = find_profile(
+            self.spec.model_dump(by_alias=True, exclude_unset=True),
+            read_applied(self.metadata.annotations, self.managed_fields),
+            recorded=recorded,
+            inherited=inherited,
+        )
         if profile is None:
             return self
         # Until it is active, a restored zone or a standby may share a living original's storage.
         activated = self.status.condition("Activated")
         is_active = activated is not None and activated.status == "True"
         is_scheduled = is_active or (unsealed is None and self.spec.standby is None)
-        spec = apply_profile(self.spec, self.name, profile, is_scheduled=is_scheduled)
-        return self.model_copy(update={"spec": spec, "profile": profile})
+        spec = self.spec
+        values = build_values(
+            self.name,
+            profile,
+            tls=spec.tls,
+            sealing=spec.sealing,
+            backup=spec.backup,
+            retention=spec.retention,
+            is_scheduled=is_scheduled,
+        )
+        return self.model_copy(update={"spec": spec.model_copy(update=values), "profile": profile})
 
     @property
     def has_profile_key(self) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import json
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Final, get_args
+from typing import Any, Final, get_args
 
 from pydantic import ValidationError
 
@@ -17,13 +17,11 @@ from onezone_operator import naming
 from onezone_operator.models.backups import BackupSchedule, BackupStorage, Retention, VolumeStorage
 from onezone_operator.models.base import SecretReference
 from onezone_operator.models.memo import read_memo
+from onezone_operator.models.metadata import Metadata
 from onezone_operator.models.profile_status import ProfileStatus, Switch
 from onezone_operator.models.sealing import Sealing
 from onezone_operator.models.storage import DataRetention
 from onezone_operator.models.tls import Tls
-
-if TYPE_CHECKING:
-    from onezone_operator.models.onezone import OneZone, OneZoneSpec
 
 BACKUPS: Final = BackupSchedule(schedule="0 2 * * *", retention=Retention(last=7))
 RETENTION: Final = DataRetention(done_vm_days=90, history_days=365, accounting_days=730)
@@ -34,19 +32,25 @@ _FILLED_IN = frozenset({"allowEven", "database", "imagePullPolicy", "raft", "upd
 """The API server adds these to every spec. A manifest with all of them was exported from it."""
 
 
-def find_profile(zone: OneZone, inherited: ProfileStatus | None) -> ProfileStatus | None:
+def find_profile(
+    stored: dict[str, Any],
+    applied: Iterable[dict[str, Any]],
+    *,
+    recorded: ProfileStatus | None,
+    inherited: ProfileStatus | None,
+) -> ProfileStatus | None:
     """Return the profile in force, without the state of its key, or None if there never was one.
 
-    ``zone`` is as the API server stores it. ``inherited`` is the profile of the sealed backup that
-    it was restored from.
+    Args:
+        stored: the spec, as the API server stores it.
+        applied: the result of ``read_applied``.
+        recorded: the profile in the zone's status or memo.
+        inherited: that of the sealed backup that the zone was restored from.
     """
-    recorded = zone.status.profile or _recall(zone)
     known = recorded or inherited
-    if (name := zone.spec.profile or (known.name if known else None)) is None:
+    if (name := stored.get("profile") or (known.name if known else None)) is None:
         return None
-    stored = zone.spec.model_dump(by_alias=True, exclude_unset=True)
-    applied = read_applied(zone.metadata.annotations, zone.managed_fields)
-    written = [spec for spec in (stored, *applied) if not spec.keys() >= _FILLED_IN]
+    written = [each for each in (stored, *applied) if not each.keys() >= _FILLED_IN]
     kept = {*(inherited.turned_off if inherited else ())}
     if recorded is not None and not written:  # It was exported, or has lost its field managers.
         kept.update(recorded.turned_off)
@@ -54,38 +58,43 @@ def find_profile(zone: OneZone, inherited: ProfileStatus | None) -> ProfileStatu
         switch
         for switch in get_args(Switch)
         if _at(stored, switch) is not True
-        and (switch in kept or any(_at(spec, switch) in (False, {}) for spec in written))
+        and (switch in kept or any(_at(each, switch) in (False, {}) for each in written))
     ]
     return ProfileStatus(name=name, turned_off=turned_off)
 
 
-def apply_profile(
-    spec: OneZoneSpec, zone: str, profile: ProfileStatus, *, is_scheduled: bool
-) -> OneZoneSpec:
-    """Return the effective spec of the zone named ``zone``: ``spec`` with the profile's values.
+def build_values(
+    zone: str,
+    profile: ProfileStatus,
+    *,
+    tls: Tls,
+    sealing: Sealing | None,
+    backup: BackupSchedule | None,
+    retention: DataRetention | None,
+    is_scheduled: bool,
+) -> dict[str, Any]:
+    """Return the effective values of these fields of the spec, for the zone named ``zone``.
 
-    Without ``is_scheduled``, it lacks the profile's schedule of backups.
+    Without ``is_scheduled``, they lack the profile's schedule of backups.
     """
-    backup = spec.backup or BACKUPS
+    schedule = backup.schedule if backup else None
+    backup = backup or BACKUPS
     volume = BackupStorage(volume=VolumeStorage(claim_name=naming.backup_claim_name(zone)))
-    schedule = backup.schedule if spec.backup else None
     key = SecretReference(name=naming.sealing_secret_name(zone))
-    return spec.model_copy(
-        update={
-            "profile": profile.name,
-            "tls": _with_https(spec.tls, enabled="tls.enabled" not in profile.turned_off),
-            "protect_credentials": "protectCredentials" not in profile.turned_off,
-            "sealing": spec.sealing or Sealing(secret_ref=key),
-            "backup": backup.model_copy(
-                update={
-                    "schedule": schedule or (BACKUPS.schedule if is_scheduled else None),
-                    "storage": backup.storage or volume,
-                }
-            ),
-            # Its 0 means "for ever", so filling in single fields could delete what a user keeps.
-            "retention": spec.retention or RETENTION,
-        }
-    )
+    return {
+        "profile": profile.name,
+        "tls": _with_https(tls, enabled="tls.enabled" not in profile.turned_off),
+        "protect_credentials": "protectCredentials" not in profile.turned_off,
+        "sealing": sealing or Sealing(secret_ref=key),
+        "backup": backup.model_copy(
+            update={
+                "schedule": schedule or (BACKUPS.schedule if is_scheduled else None),
+                "storage": backup.storage or volume,
+            }
+        ),
+        # Its 0 means "for ever", so filling in single fields could delete what a user keeps.
+        "retention": retention or RETENTION,
+    }
 
 
 def read_applied(
@@ -111,9 +120,9 @@ def _with_https(tls: Tls, *, enabled: bool) -> Tls:
     return tls.model_copy(update={"enabled": True})
 
 
-def _recall(zone: OneZone) -> ProfileStatus | None:
+def recall(metadata: Metadata) -> ProfileStatus | None:
     """Return the profile in the memo of a OneZone that was restored without its status, if any."""
-    saved = memo.status.get("profile") if (memo := read_memo(zone.metadata)) else None
+    saved = memo.status.get("profile") if (memo := read_memo(metadata)) else None
     try:
         return None if saved is None else ProfileStatus.model_validate(saved)
     except ValidationError:
