@@ -1,6 +1,6 @@
 """Follows the page on installing on bare metal, from empty machines to a restored zone.
 
-The test types the page's commands. It only fills in the token, confirms a question, and emulates
+The test types the page's commands. It only fills in a token and a date, confirms a question, and emulates
 the guest, since the lab has no KVM.
 """
 
@@ -35,6 +35,7 @@ class Reader:
     def __init__(self, lab: InstalledLab) -> None:
         self.lab = lab
         self.printed = ""
+        self.newest_backup = ""
         self.unread = list(pages.blocks(PAGE))
 
     def follow(self, heading: str, on: list[str] | None = None) -> str:
@@ -44,6 +45,7 @@ class Reader:
             text = block.text
             for typed, instead in IN_THE_LAB.items():
                 text = text.replace(typed, instead)
+            text = re.sub(r"one-\w+\.bck", self.newest_backup, text)
             if "TOKEN" in text:
                 command = JOIN.findall(self.printed)[-1]
                 assert re.sub(r"echo \S+", "echo TOKEN", command) == text.strip()
@@ -113,6 +115,7 @@ def test_the_page_leads_to_a_guest_and_through_a_disaster(installed_lab: Install
     lab.computers[name].shell(
         "systemctl start opennebula-backup; scp -r /var/lib/one/backups vault:"
     )
+    reader.newest_backup = hypervisors.computers["vault"].shell("ls ~/backups").split()[-1]
     for name in set(SERVERS) - {leader}:
         lab.computers[name].cut_power()
 

@@ -63,7 +63,7 @@ def test_every_prefix_matches_a_file_and_every_group_is_used(inputs):
         ("oned/src/oned/console/static/base.css", "console sign-on kind-ingress"),
         ("tests/cloud/test_ceph.py", "ceph"),
         ("tests/e2e/test_sealed_backup.py", "kind-sealed"),
-        ("tests/hosts/conftest.py", "bare-metal packages"),
+        ("tests/hosts/conftest.py", "bare-metal installation packages"),
         ("lab/openid/provider.mjs", "sign-on"),
         ("docs/tutorial/first-vm.md", "guests services kind-features kind-profile"),
         ("tests/parts/hosts.py", ""),

@@ -107,12 +107,6 @@ def test_an_impossible_date_is_refused(days, is_wrong):
     assert len(list(checks.of_date(installed + timedelta(days), installed))) == is_wrong
 
 
-def test_only_the_database_s_own_file_system_counts():
-    mounts = "/dev/a / ext4 rw 0 0\nnas:/a /var/lib/one/datastores nfs4 rw 0 0\n"
-    assert checks.file_system(Path("/var/lib/one"), mounts) == "ext4"
-    assert checks.file_system(Path("/var/lib/one"), f"{mounts}nas:/b /var nfs rw 0 0") == "nfs"
-
-
 def test_each_check_can_be_ignored():
     assert tuple(checks.Check) == main._CHECKS
     faults = [checks.Fault(checks.Check.DISK, "full"), checks.Fault(checks.Check.CLOCK, "late")]

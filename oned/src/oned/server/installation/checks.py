@@ -20,6 +20,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import NamedTuple
 
+from oned.agent.formats import mount_table
 from oned.config import Config
 from oned.constants import CA_PORT
 from oned.errors import JoinError
@@ -42,7 +43,6 @@ PLAUSIBLE = timedelta(days=10 * 365)
 
 CONNECT_SECONDS = 5.0
 
-_REMOTE_FILE_SYSTEMS = ("nfs", "nfs4", "cifs", "smb3", "ceph", "fuse.glusterfs", "fuse.sshfs")
 _TIME_ERROR = 5
 _TIMEX_BYTES = 512
 _SET_CLOCK = "Correct it, for example with 'timedatectl set-ntp true'"
@@ -200,21 +200,13 @@ def of_disk(var: Path) -> Iterator[Fault]:
         yield Fault(Check.DISK, f"{directory} cannot be written. Check how it is mounted.")
     elif lack:
         yield Fault(Check.DISK, f"the disk of {var} is too full: {lack}. Free or add space.")
-    if (kind := file_system(directory, Path("/proc/self/mounts").read_text())) in (
-        _REMOTE_FILE_SYSTEMS
-    ):
+    mounts = mount_table.parse(Path("/proc/self/mounts").read_text(errors="replace"))
+    if (mount := mount_table.mount_of(mounts, str(directory))).is_network:
         yield Fault(
             Check.DISK,
-            f"{var} is on {kind}, but each server needs a disk of its own for its database. Mount"
-            f" shared storage at {var / 'datastores'} instead.",
+            f"{var} is on {mount.kind}, but each server needs a disk of its own for its database."
+            f" Mount shared storage at {var / 'datastores'} instead.",
         )
-
-
-def file_system(directory: Path, mounts: str) -> str:
-    """Return the type of the file system that has ``directory``, according to /proc/mounts."""
-    kinds = {fields[1]: fields[2] for line in mounts.splitlines() if (fields := line.split())[2:]}
-    places = map(str, (directory, *directory.parents))
-    return next((kinds[place] for place in places if place in kinds), "")
 
 
 def doubts(ports: Iterable[tuple[str, int]]) -> Iterator[str]:
