@@ -172,6 +172,32 @@ def test_the_recovery_key_lets_a_replacement_of_the_first_machine_join(installed
     third.shell("oned pki renew")
 
 
+def test_a_restored_copy_joins_only_by_giving_its_database_up(installed_lab, machines):
+    _, second, third, _ = machines
+    (copy,) = installed_lab.boot_computers("server-4")
+    backup = second.shell("systemctl start opennebula-backup; ls /var/lib/one/backups/one-*")
+    for name in (backup.split()[-1], "/root/key"):
+        target = f"/proc/{copy.pid}/root/root/{'key' if 'key' in name else 'zone.bck'}"
+        shutil.copy(f"/proc/{second.pid}/root{name}", target)
+    copy.shell(
+        "dpkg -i /mnt/1.deb; onedb restore /root/zone.bck --recovery-key /root/key;"
+        " systemctl start opennebula"
+    )
+    assert "is inactive" in copy.shell("timeout 100 onezone reclaim 2>&1")
+    (command,) = JOIN.findall(second.shell("oned invite"))
+    assert "a restored copy of this zone" in copy.shell(f"{command} 2>&1 || true")
+    assert "votes" in copy.shell(f"{command} --force")
+    wait_until(lambda: states(third) == ["follower", *WHOLE], "there is one leader")
+    assert "Warning" not in second.shell("oned invite --revoke 2>&1")
+    copy.shell("oned invite --recovery-key /root/key")
+    wait_until(
+        lambda: "server-4 has the zone's CA too" in second.shell("oned invite --revoke 2>&1"),
+        "a second CA is noticed",
+    )
+    for machine in (*machines[1:], copy):
+        machine.cut_power()
+
+
 def test_harden_gives_a_running_zone_the_profile(installed_lab):
     first, *others = servers = installed_lab.boot_computers("old-0", "old-1", "old-2")
     at_once(servers, "dpkg -i /mnt/1.deb")

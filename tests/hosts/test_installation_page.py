@@ -1,7 +1,7 @@
 """Follows the page on installing on bare metal, from empty machines to a restored zone.
 
-The test types the page's commands. It only fills in a token and a date, confirms a question, and emulates
-the guest, since the lab has no KVM.
+The test types the page's commands. It only fills in a token and a date, confirms a question, and
+emulates the guest, since the lab has no KVM.
 """
 
 from __future__ import annotations

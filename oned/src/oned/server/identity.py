@@ -21,6 +21,7 @@ from oned.errors import (
 )
 from oned.fitness.problems import SERVER_ENDPOINT
 from oned.model.federation import membership
+from oned.model.tables import zone_history
 from oned.model.zones import Zone
 from oned.net import pki, tls
 from oned.raft.types import Configuration, ServerId
@@ -253,6 +254,16 @@ def zone_id(path: Path) -> int:
     """
     with read_only(path) as connection:
         return membership.zone_id(Frozen(connection))
+
+
+def history(path: Path) -> str:
+    """Return the history of the database at ``path``, in which restored copies of a zone differ.
+
+    Raises:
+        StorageError: it cannot be read.
+    """
+    with read_only(path) as connection:
+        return zone_history.of_log(Frozen(connection))
 
 
 def zone_endpoint(path: Path) -> str:

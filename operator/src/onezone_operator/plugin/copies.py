@@ -30,7 +30,7 @@ def restored_zone(
             raise Invalid(f"zone {own} has no spec.archive")
         point = {"zoneName": own, **source["archive"]}
         source = {"archive": point, "storage": zone["spec"]["archive"]["storage"]}
-    effective = parse_zone(zone)
+    effective = parse_zone({**zone, "metadata": {"uid": "", **zone["metadata"]}})
     if "location" in source:
         storage = (zone["spec"].get("backup") or {}).get("storage")
         if storage is None and (schedule := effective.spec.backup) and schedule.storage:

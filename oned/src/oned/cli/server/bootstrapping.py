@@ -121,8 +121,8 @@ def _require_empty(machine: Layout) -> None:
     database = machine.environment.var / "one.db"
     if database.exists():
         raise JoinError(
-            f"This machine already has a database, {database}. Nothing was changed. To prepare its"
-            f" zone for production, run 'oned harden'. {_START_OVER}"
+            f"This machine already has a database, {database}. Nothing was changed. 'onezone check"
+            f" --all' says what its zone lacks for production, if anything. {_START_OVER}"
         )
     remains = [
         durability_note.path_of(database),

@@ -200,10 +200,12 @@ def _rewrite(machine: Layout, text: str, source: renewal.Source | None) -> None:
 def _restart(machine: Layout, *, is_packaged: bool) -> None:
     """Drain and restart the server, or ask the user to."""
     if is_packaged:
+        echo("Waiting until the zone can spare this server.")
         if not draining.drain(machine.config, machine.environment, DRAIN_SECONDS):
             raise JoinError("The zone cannot spare this server. See 'onezone check', and try again")
         units.systemctl("restart", units.UNIT)
         protecting.wait_until(machine.config, "serve again", lambda status: status.get("serving"))
+        echo("This server has restarted.")
     else:
         echo("Run 'oned drain', and restart this server.")
     machine.config.path.with_name(RESTART_DUE).unlink(missing_ok=True)
@@ -223,13 +225,12 @@ def _advise(machine: Layout) -> None:
         echo(f"Move {key} off the servers. No new backup can be opened without it.")
     if config.api_tls is None:
         echo(_SOLO)
-    elif config.api_tls.allows_http:
-        echo("Plain HTTP is still served. When every server has had this command:")
-        if not config.federation.solo:
-            authority = load_certificate(config.peer.directory / pki.AUTHORITY_CERTIFICATE)
-            host = urlsplit(identity.zone_endpoint(machine.environment.var / "one.db")).netloc
-            echo(
-                f"  on each client:       onezone connect {host} --fingerprint"
-                f" {pki.fingerprint(authority)}"
-            )
-        echo("  then on each server:  oned harden --https-only")
+        return
+    if not config.federation.solo:
+        authority = load_certificate(config.peer.directory / pki.AUTHORITY_CERTIFICATE)
+        host = urlsplit(identity.zone_endpoint(machine.environment.var / "one.db")).netloc
+        command = f"onezone connect {host} --fingerprint {pki.fingerprint(authority)}"
+        echo(f"When all servers have HTTPS, set up each client with:\n  {command}")
+    if config.api_tls.allows_http:
+        echo("Plain HTTP is still served. To end that, run on each server:")
+        echo("  oned harden --https-only")

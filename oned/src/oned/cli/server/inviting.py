@@ -12,8 +12,10 @@ from oned.cli.server import units
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import kinds
+from oned.constants import CA_PORT
 from oned.errors import JoinError
 from oned.net import pki
+from oned.net.endpoint import is_own
 from oned.net.pki.issuing import why_not_issuing
 from oned.server import identity
 from oned.server.enrolment import joining, lost_authority, renewal
@@ -23,6 +25,7 @@ from oned.server.enrolment.open_invitations import (
     OpenInvitation,
     OpenInvitations,
 )
+from oned.server.installation import checks
 from oned.server.sealing.layout import Layout
 from oned.storage.sealed.keys import RecoveryKey
 
@@ -98,7 +101,10 @@ def _has_authority(machine: Layout) -> bool:
 
 
 def _require_authority(machine: Layout) -> None:
-    """Raise ``JoinError`` unless this zone's CA is here. The message says where it is, if known."""
+    """Raise ``JoinError`` unless this zone's CA is here. The message says where it is, if known.
+
+    A warning is printed for each other member that serves a CA as well.
+    """
     folder = machine.folders["ca"]
     try:
         source = renewal.find_source(machine.config, machine.environment, folder, None)
@@ -111,3 +117,11 @@ def _require_authority(machine: Layout) -> None:
         ) from None
     if isinstance(source, renewal.There):
         raise JoinError(f"Run this on the server that has the zone's CA: {source.address}")
+    for member in identity.members(machine.environment).members:
+        host = urlsplit(f"//{member.peer_endpoint}").hostname or ""
+        if not is_own(host) and not list(checks.of_reach(host, [CA_PORT], seconds=1.0)):
+            echo(
+                f"Warning: {member.name} has the zone's CA too, and tokens of its own. A zone needs"
+                f" one CA: there, stop opennebula-ca, and delete the content of {folder}.",
+                err=True,
+            )

@@ -7,6 +7,7 @@ import ssl
 import sys
 import time
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
 import click
@@ -48,26 +49,27 @@ def join(where: Address, path: Path, choices: Choices, *, force: bool, start: bo
     joining.require_writable(path, "join")
     units.adopt(path)
     running = _running_server(path)
+    is_member = not force and _serves_with(running, where, token)
     try:
         application = applying.apply(where, token, path.absolute(), os.environ, choices)
     except JoinError:
-        if force or not _is_member(running, where, token):
+        if not is_member:  # A member needs no token, and its own may have expired.
             raise
-        application = None
     else:
         if application is None:
             _join_as_named(where, token, path, choices, force=force, start=start)
             return
-    if application is None or (_is_member(running, where, token) and not force):
+    if is_member:
         echo(f"This machine is already the server {running['name']} of that zone.")
         return
+    assert application is not None
     database = load_environment(Config(), os.environ).var / "one.db"
-    applying.require_no_other_server(application, database, force=force)
+    gives_up = applying.require_no_other_server(application, database, force=force)
     for warning in applying.check(application, os.environ, choices.ignored, runs=bool(running)):
         echo(f"Warning: {warning}", err=True)
     if running and start:
         units.systemctl("stop", units.UNIT)
-    server = applying.install(application, os.environ)
+    server = applying.install(application, os.environ, gives_up=gives_up)
     _report(server)
     _register(application, Layout(server.config, server.environment))
     if _start(server, start=start):
@@ -93,7 +95,7 @@ def _join_as_named(
     _start(server, start=start)
 
 
-def _running_server(path: Path) -> dict[str, object]:
+def _running_server(path: Path) -> dict[str, Any]:
     """Return ``/status`` of this machine's server, or {} if none runs."""
     try:
         return local_status(load_config(path.absolute(), os.environ).admin, seconds=2)
@@ -101,11 +103,17 @@ def _running_server(path: Path) -> dict[str, object]:
         return {}
 
 
-def _is_member(status: dict[str, object], where: Address, token: Token) -> bool:
-    """Return True if ``status`` is that of a server of the token's zone, which has a leader."""
+def _serves_with(status: dict[str, Any], where: Address, token: Token) -> bool:
+    """Return True if ``status`` is that of a server which has a leader in the token's zone.
+
+    A restored copy of that zone has its UUID too, but not the server at ``where`` as a member.
+    """
     if not status.get("serving") or status.get("leader_id") in (None, -1):
         return False
-    return status["zone_uuid"] == pki.zone_of(calls.find_authority(where, token.authority))
+    hosts = {urlsplit(f"//{member['peer_endpoint']}").hostname for member in status["members"]}
+    return where.host in hosts and status["zone_uuid"] == pki.zone_of(
+        calls.find_authority(where, token.authority)
+    )
 
 
 def _report(server: joining.Server) -> None:

@@ -19,6 +19,7 @@ from oned.errors import JoinError, PeerError
 from oned.net import pki
 from oned.net.endpoint import is_own
 from oned.net.pki.files import load_key
+from oned.server import identity
 from oned.server.enrolment import calls, joining, messages
 from oned.server.enrolment.calls import Address
 from oned.server.enrolment.open_invitations import Applicant
@@ -119,14 +120,28 @@ def _adapted(offer: messages.Offer, path: Path, host: str, choices: Choices) -> 
     )
 
 
-def require_no_other_server(application: Application, database: Path, *, force: bool) -> None:
-    """Unless ``force``, raise ``JoinError`` if ``database`` is another zone's or server's."""
-    has_other = joining.require_no_other_zone(database, application.authority, force=force)
+def require_no_other_server(application: Application, database: Path, *, force: bool) -> bool:
+    """Return whether ``database`` must be given up, which needs ``force``.
+
+    It must if it is of another zone, of another history of this one, or of another server.
+    """
+    if joining.require_no_other_zone(database, application.authority, force=force):
+        return True
+    if identity.read(database) is None:
+        return False
     name = joining.own_name(database)
-    if name not in {"", application.applicant.name} and not (has_other or force):
+    if identity.history(database) != application.offer.history:
+        cause = "a restored copy of this zone, or the zone as it was before a restore"
+    elif name not in {"", application.applicant.name}:
+        cause = f"the zone's server {name}"
+    else:
+        return False
+    if not force:
         raise JoinError(
-            f"this machine has the database of the zone's server {name}: join it under that name"
+            f"this machine has the database of {cause}, in {database}. To give it up, repeat the"
+            " command with --force: the database is kept under another name"
         )
+    return True
 
 
 def check(
@@ -162,8 +177,12 @@ def check(
     return [*checks.require(faults(), ignored), *checks.doubts(ports)]
 
 
-def install(application: Application, environ: Mapping[str, str]) -> joining.Server:
+def install(
+    application: Application, environ: Mapping[str, str], *, gives_up: bool
+) -> joining.Server:
     """Take a seat of the invitation, and write the server's files. The zone does not list it yet.
+
+    With ``gives_up``, the machine's database and CA are put aside.
 
     Raises:
         OnedError: the CA refuses, or a file cannot be written. The join can be repeated.
@@ -183,7 +202,7 @@ def install(application: Application, environ: Mapping[str, str]) -> joining.Ser
     context = joining.trusting(application.authority)
     joined = calls.call(application.address, context, messages.ADMIT, question, messages.Joined)
     joined = msgspec.structs.replace(joined, settings=application.offer.settings)
-    server = joining.settle(joined, application.authority, path, environ)
+    server = joining.settle(joined, application.authority, path, environ, gives_up=gives_up)
     if (tls := server.config.api_tls) and not joining.is_users_own(tls.certificate):
         certificate = joined.api_certificate.encode()
         joining.install_api_certificate(tls, api_key, certificate, joined.authorities.encode())

@@ -189,7 +189,8 @@ def _exchange(
         reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
         raise JoinError(
             f"the zone's CA cannot be reached at {address}, port {address.port}: {reason}. It is"
-            " served by 'oned pki serve', the unit opennebula-ca, where /etc/one/ca/ca.key is"
+            " served by 'oned pki serve', the unit opennebula-ca, where /etc/one/ca/ca.key is."
+            " To join, give that server's own address, not the floating IP"
         ) from None
     finally:
         connection.close()

@@ -190,6 +190,7 @@ class Issuer:
                 etc=str(zone.config.path.parent),
                 endpoint=own.endpoint,
                 zone_id=identity.zone_id(zone.database),
+                history=identity.history(zone.database),
             )
         )
 

@@ -92,7 +92,10 @@ def join(
             f" Type the command on the machine of {joined.server}, with a new token: 'onezone"
             f" server-invite 0 {joined.server}' prints it"
         )
-    return settle(joined, authority, path, environ)
+    # A restored copy of this zone would go on leading itself.
+    owner = identity.read(database)
+    is_copy = force and owner is not None and owner.configuration.voters == {owner.state.server_id}
+    return settle(joined, authority, path, environ, gives_up=has_other or is_copy)
 
 
 def require_writable(path: Path, command: str) -> None:
@@ -129,14 +132,22 @@ def trusting(authority: x509.Certificate) -> ssl.SSLContext:
 
 
 def settle(
-    joined: messages.Joined, authority: x509.Certificate, path: Path, environ: Mapping[str, str]
+    joined: messages.Joined,
+    authority: x509.Certificate,
+    path: Path,
+    environ: Mapping[str, str],
+    *,
+    gives_up: bool,
 ) -> Server:
-    """Install what the CA sent, with oned.conf at ``path``. Another zone's files are put aside."""
+    """Install what the CA sent, with oned.conf at ``path``.
+
+    With ``gives_up``, the machine's database and CA are put aside. Another zone's CA always is.
+    """
     zone_uuid = pki.zone_of(authority)
     database = load_environment(Config(), environ).var / "one.db"
     config = parse_config(joined.settings, path=path, environ=environ)
-    kept = [_put_database_aside(database)] if _has_other_zone(database, zone_uuid) else []
-    kept += _retire_other_authority(config, zone_uuid)
+    kept = [_put_database_aside(database)] if gives_up else []
+    kept += _retire_other_authority(config, "" if gives_up else zone_uuid)
     _forget_lost_database(database)
     kept += _install(joined, config, load_environment(config, environ), path.with_name(PENDING_KEY))
     environment = identity.named(config, load_environment(config, environ))

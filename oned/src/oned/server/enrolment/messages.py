@@ -49,6 +49,7 @@ class Offer(msgspec.Struct, frozen=True):
         settings: oned.conf.
         etc: the directory of that file.
         endpoint: that server's API.
+        history: that of its database.
     """
 
     release: str
@@ -57,6 +58,7 @@ class Offer(msgspec.Struct, frozen=True):
     etc: str
     endpoint: str
     zone_id: int
+    history: str
 
 
 class AdmitRequest(msgspec.Struct, frozen=True):

@@ -105,11 +105,11 @@ def of_ports(ports: Iterable[tuple[str, int]]) -> Iterator[Fault]:
             yield Fault(Check.PORTS, text)
 
 
-def of_reach(host: str, ports: Iterable[int]) -> Iterator[Fault]:
+def of_reach(host: str, ports: Iterable[int], seconds: float = CONNECT_SECONDS) -> Iterator[Fault]:
     """Yield a fault for each of another server's ports that this machine cannot connect to."""
     for port in ports:
         try:
-            socket.create_connection((host, port), CONNECT_SECONDS).close()
+            socket.create_connection((host, port), seconds).close()
         except OSError as error:
             yield Fault(
                 Check.PORTS,

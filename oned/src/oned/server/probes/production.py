@@ -124,6 +124,10 @@ class Production(Probe[Nightly]):
         if self._is_exposed and config.api_scheme != "https":
             # "oned zone harden" is for zones on loopback, and leaves the protocol alone.
             remedy = "" if self._is_local else self._step
+            if remedy and config.api_tls and not self._environment.pod_name:
+                remedy = (
+                    "Once all clients use HTTPS, run 'oned harden --https-only' on each server."
+                )
             yield problems.PLAIN_HTTP.found("The API accepts plain HTTP", remedy=remedy)
         # The operator writes RETENTION only if it is asked to, so there even zeros are a choice.
         is_in_spec = self._environment.pod_name and config.attributes.vector("RETENTION")

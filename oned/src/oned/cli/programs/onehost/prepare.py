@@ -127,7 +127,8 @@ def _apply(
 
     drivers = {}
     errors = []
-    echo("Preparing. Installing packages takes a few minutes.", err=True)
+    if any(plan["change"] for plan in plans.values()):
+        echo("Preparing. Installing packages takes a few minutes.", err=True)
     pool = ThreadPoolExecutor(CONCURRENT_MAX)
     try:
         runs = {login.host: pool.submit(login.run, script) for login in logins}

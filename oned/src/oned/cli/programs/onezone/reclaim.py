@@ -132,6 +132,10 @@ def _wait_for_comparison(session: Session, zone: int, seconds: int) -> _Element:
         listing = outages.through_outages(partial(session.document, "one.zone.differences", zone))
         if listing.findtext("STATE") != "COMPARING" or time.monotonic() >= deadline:
             return listing
+        status = outages.through_outages(partial(session.document, "one.zone.raftstatus"))
+        if status.findtext("ACTIVATION") == "inactive":  # It does not ask its hosts.
+            echo(f"{status.findtext('ACTIVATION_ADVICE') or 'The zone is inactive'}.", err=True)
+            return listing
         if not has_announced:
             echo("The zone is comparing its database with its hosts.", err=True)
             has_announced = True
