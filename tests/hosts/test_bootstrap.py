@@ -1,6 +1,6 @@
 """``oned bootstrap``, ``join``, ``invite`` and ``harden`` on machines with systemd and the package.
 
-The tests share their machines, and each continues where the one before has ended.
+Those that take ``machines`` share them, and each continues where the one before has ended.
 """
 
 from __future__ import annotations
@@ -46,6 +46,12 @@ def refusal(machine: Computer, command: str) -> str:
     assert machine.shell(FILES) == before
     assert "unexpectedly" not in said
     return said
+
+
+def switch_off(lab: InstalledLab) -> None:
+    """End the machines of the tests before."""
+    for computer in lab.computers.values():
+        computer.end()
 
 
 def with_clock(lab: InstalledLab, machine: Computer, seconds: int) -> str:
@@ -172,33 +178,33 @@ def test_the_recovery_key_lets_a_replacement_of_the_first_machine_join(installed
     third.shell("oned pki renew")
 
 
-def test_a_restored_copy_joins_only_by_giving_its_database_up(installed_lab, machines):
-    _, second, third, _ = machines
-    (copy,) = installed_lab.boot_computers("server-4")
-    backup = second.shell("systemctl start opennebula-backup; ls /var/lib/one/backups/one-*")
-    for name in (backup.split()[-1], "/root/key"):
-        target = f"/proc/{copy.pid}/root/root/{'key' if 'key' in name else 'zone.bck'}"
-        shutil.copy(f"/proc/{second.pid}/root{name}", target)
-    copy.shell(
-        "dpkg -i /mnt/1.deb; onedb restore /root/zone.bck --recovery-key /root/key;"
-        " systemctl start opennebula"
+def test_a_restored_copy_joins_only_by_giving_its_database_up(installed_lab):
+    switch_off(installed_lab)
+    first, copy = computers = installed_lab.boot_computers("live-0", "copy-0")
+    at_once(computers, "dpkg -i /mnt/1.deb")
+    first.shell(
+        "oned bootstrap 192.168.150.102; onehost create 192.168.150.103 -i kvm -v kvm;"
+        " onedb backup /root/zone.bck"
     )
-    assert "is inactive" in copy.shell("timeout 100 onezone reclaim 2>&1")
-    (command,) = JOIN.findall(second.shell("oned invite"))
+    for name in ("/root/zone.bck", "/etc/one/recovery.key"):
+        shutil.copy(f"/proc/{first.pid}/root{name}", f"/proc/{copy.pid}/root/root")
+    copy.shell("cd; onedb restore zone.bck --recovery-key recovery.key; systemctl start opennebula")
+    wait_until(lambda: "is inactive" in copy.shell("onezone show 0"), "it finds its original")
+    assert "is inactive" in copy.shell("timeout 60 onezone reclaim 2>&1")
+    (command,) = JOIN.findall(first.shell("oned invite"))
     assert "a restored copy of this zone" in copy.shell(f"{command} 2>&1 || true")
     assert "votes" in copy.shell(f"{command} --force")
-    wait_until(lambda: states(third) == ["follower", *WHOLE], "there is one leader")
-    assert "Warning" not in second.shell("oned invite --revoke 2>&1")
-    copy.shell("oned invite --recovery-key /root/key")
+    assert states(first) == ["follower", "leader"]
+    assert "Warning" not in first.shell("oned invite --revoke 2>&1")
+    copy.shell("oned invite --recovery-key /root/recovery.key")
     wait_until(
-        lambda: "server-4 has the zone's CA too" in second.shell("oned invite --revoke 2>&1"),
+        lambda: "copy-0 has the zone's CA too" in first.shell("oned invite --revoke 2>&1"),
         "a second CA is noticed",
     )
-    for machine in (*machines[1:], copy):
-        machine.cut_power()
 
 
 def test_harden_gives_a_running_zone_the_profile(installed_lab):
+    switch_off(installed_lab)
     first, *others = servers = installed_lab.boot_computers("old-0", "old-1", "old-2")
     at_once(servers, "dpkg -i /mnt/1.deb")
     first.shell("systemctl enable --now opennebula")
