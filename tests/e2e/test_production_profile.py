@@ -30,8 +30,8 @@ PAGE = (kube.ROOT / "docs/how-to/production-profile.md").read_text()
 
 
 @pytest.fixture
-def manage(cluster: clusters.Cluster) -> Iterator[Callable[[str], None]]:
-    """Gives the operator one namespace, and otherwise the chart's default values."""
+def manage(cluster: clusters.Cluster) -> Iterator[Callable[..., None]]:
+    """Gives the operator some namespaces, and otherwise the chart's default values."""
     before = json.loads(kube.run("helm", "get", "values", clusters.RELEASE, *WHERE, "-o", "json"))
 
     def install(values: object) -> None:
@@ -39,7 +39,7 @@ def manage(cluster: clusters.Cluster) -> Iterator[Callable[[str], None]]:
         kube.run(*command, "--reset-values", "-f", "-", stdin=json.dumps(values), seconds=SECONDS)
 
     images = {name: before[name] for name in ("image", "onedImage")}
-    yield lambda namespace: install(images | {"watchNamespaces": [namespace]})
+    yield lambda *namespaces: install(images | {"watchNamespaces": namespaces})
     install(before)
 
 
@@ -71,10 +71,10 @@ def fingerprint(zone: onezones.Zone) -> str:
 
 
 def test_the_zone_returns_in_an_empty_namespace(
-    manage: Callable[[str], None], namespace: str, tmp_path: Path
+    manage: Callable[..., None], namespace: str, tmp_path: Path
 ) -> None:
     lost = onezones.Zone(kube.make_namespace(), "zone")
-    manage(lost.namespace)
+    manage(lost.namespace, namespace)
     kube.apply(ZONE, "-n", lost.namespace)
     wait_until_protected(lost, "recovery_key", "backups_local")
     authority = https.fingerprint(https.secret(lost, "zone-tls")["ca.crt"])
@@ -89,7 +89,6 @@ def test_the_zone_returns_in_an_empty_namespace(
     onezone(lost, "backup", "zone", seconds=SECONDS)
     onezone(lost, "download", "zone", tmp_path / "zone.bck", seconds=SECONDS)
     assert "exists" in onezone(lost, "download", "zone", tmp_path / "zone.bck", code=2)
-    manage(namespace)
     kube.kubectl("delete", "namespace", lost.namespace, seconds=SECONDS)
 
     shutil.copy(kube.ROOT / "examples/restore-from-file.yaml", tmp_path)
