@@ -54,7 +54,8 @@ def zone(installed_lab: InstalledLab, machines: dict[str, Computer]) -> dict[str
     """A new zone, after the commands of the page."""
     first, followers = machines["server-0"], [machines[name] for name in SERVERS[1:]]
     (join,) = JOIN.findall(first.shell(f"oned bootstrap {FLOATING}/24 --interface eth0"))
-    at_once(followers, join)
+    for follower in followers:  # in order, since a test relies on their IDs
+        follower.shell(join)
     for block in blocks("operate-on-bare-metal.md", host="server-0"):
         own = machines[block.hosts[0]]
         if block.heading == "Check its health":
