@@ -6,7 +6,6 @@ zone's directory, outside those of the servers.
 
 from __future__ import annotations
 
-import os
 import time
 from pathlib import Path
 
@@ -74,8 +73,7 @@ def _recovery_key(directory: Path) -> RecoveryKey:
     """Read the recovery key in a zone's directory, after creating it if there is none."""
     path = directory / profile.RECOVERY_KEY
     if not path.exists():
-        with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "w") as file:
-            file.write(RecoveryKey.generate().text())
+        RecoveryKey.generate().save(path)
     return RecoveryKey.read(path)
 
 

@@ -349,8 +349,8 @@ def invite(
 ) -> None:
     """Print the command that joins further machines to this zone, with a new token.
 
-    Run it as root on the server that has the zone's CA, which is the first one. Whoever has the
-    token gets full control of the zone.
+    Run it as root on the server that has the zone's CA, which is the first one. Anyone with the
+    token can take full control of the zone.
     """
     if revoke and (servers or valid_for or recovery_key):
         raise click.UsageError("--revoke takes no other option")

@@ -182,7 +182,7 @@ def install(
 ) -> joining.Server:
     """Take a seat of the invitation, and write the server's files. The zone does not list it yet.
 
-    With ``gives_up``, the machine's database and CA are put aside.
+    With ``gives_up``, the machine's database and CA are renamed and kept.
 
     Raises:
         OnedError: the CA refuses, or a file cannot be written. The join can be repeated.

@@ -141,7 +141,8 @@ def settle(
 ) -> Server:
     """Install what the CA sent, with oned.conf at ``path``.
 
-    With ``gives_up``, the machine's database and CA are put aside. Another zone's CA always is.
+    With ``gives_up``, the machine's database and CA are renamed and kept. Without it, only a CA of
+    another zone is renamed.
     """
     zone_uuid = pki.zone_of(authority)
     database = load_environment(Config(), environ).var / "one.db"
