@@ -432,6 +432,7 @@ class ObservedZone:
         label_patches: for the metadata of the Secrets and PVCs that differ from spec.labels.
         nodes: all nodes of the cluster; empty if they cannot be read.
         volume_affinity: by PVC, the nodes that can mount it: all if empty, unknown if absent.
+        diagnoses: the cache of ``reconcile.quorum.diagnose``, which copies of these facts share.
     """
 
     objects: Mapping[ObjectKey, Manifest] = field(default_factory=dict)
@@ -470,6 +471,9 @@ class ObservedZone:
     refused_steps: Mapping[str, RefusedStep] = field(default_factory=dict, kw_only=True)
     controller_refusals: tuple[ControllerRefusal, ...] = field(default=(), kw_only=True)
     lacks_backup_volume: bool = field(default=False, kw_only=True)
+    diagnoses: dict[str | None, tuple[object, Any]] = field(
+        default_factory=dict, kw_only=True, compare=False, repr=False
+    )
 
     @property
     def ready_servers(self) -> frozenset[str]:

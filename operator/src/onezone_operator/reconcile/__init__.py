@@ -3,7 +3,7 @@
 There is no I/O, clock or randomness here. ``execute`` carries the step out, and the next
 reconciliation observes the zone again, so it is safe to interrupt one anywhere.
 
-Begin with ``plan``, which calls the planners in order of priority. The terms:
+Begin with ``order``, the table of the planners in order of priority. The terms:
 
 - The *facts* (``ObservedZone``) are what one reconciliation has read.
 - A *step* (``steps``) describes one action. ``Wait`` and ``Nothing`` are steps that change nothing.

@@ -27,15 +27,14 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.tls import Protocols, TlsStatus
 from onezone_operator.reconcile.allowlist import plan_not_allowed
 from onezone_operator.reconcile.identity import zone_uuid
+from onezone_operator.reconcile.objects.children import plan_console
 from onezone_operator.reconcile.objects.companions import plan_companions
 from onezone_operator.reconcile.objects.configuration import choose_config
-from onezone_operator.reconcile.objects.console import wants_ready_only
 from onezone_operator.reconcile.objects.drift import plan_drift
 from onezone_operator.reconcile.quorum import Diagnosis, diagnose
 from onezone_operator.reconcile.servers.membership import own_members
-from onezone_operator.reconcile.steps import SetZoneEndpoint, Wait
+from onezone_operator.reconcile.steps import SetZoneEndpoint, SwitchProtocols, Wait
 from onezone_operator.resources.configuration import read_protocols
-from onezone_operator.resources.console import build_console
 from onezone_operator.resources.tls import is_named, read_pod_tls
 
 BOTH_LEVEL = 6
@@ -84,6 +83,17 @@ def choose_stage(zone: OneZone, observed: ObservedZone, now: datetime) -> Stage:
         # The zone keeps its oned.conf, which the pods must fit.
         return Stage(current.at(read_protocols(held.oned_conf), current.scheme))
     return _advance(zone, observed, current, present, now)
+
+
+def plan_switch(zone: OneZone, stage: Stage) -> SwitchProtocols | None:
+    """Plan to record the stage in the status if its protocols or scheme are new, or return None."""
+    is_new = (stage.status.protocols, stage.status.scheme) != (zone.api.protocols, zone.api.scheme)
+    return SwitchProtocols(stage.status) if is_new else None
+
+
+def plan_switch_wait(stage: Stage) -> Wait | None:
+    """Return the ``Wait`` that says what holds back the next stage, or None."""
+    return stage.wait
 
 
 def _advance(
@@ -196,7 +206,7 @@ def _unmoved_clients(
         yield f"an answer by {zone.api.scheme}: {observed.zone_endpoint_problem or 'none yet'}"
     if plan_zone_endpoint(zone, observed):
         yield "the zone's new ENDPOINT"
-    if drift(build_console(zone, ready_only=wants_ready_only(observed))):
+    if plan_console(zone, observed):
         yield "the console's Service and Ingress"
     if zone.spec.has_companions and any(plan_companions(zone, observed, diagnosis, drift, now)):
         yield "the restart of FireEdge and OneFlow"

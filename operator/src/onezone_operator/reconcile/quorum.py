@@ -99,8 +99,17 @@ def diagnose(observed: ObservedZone, *, zone_uuid: str | None) -> Diagnosis:
 
     Servers that have no database or are fenced (isolated on purpose) are ignored. So are those with
     another UUID than ``zone_uuid``, if that is given, except that a second leader among them counts
-    as a split brain.
+    as a split brain. The same reports are diagnosed only once.
     """
+    known = observed.diagnoses.get(zone_uuid)
+    if known is None or known[0] is not observed.reports:
+        known = observed.diagnoses[zone_uuid] = observed.reports, _diagnose(observed, zone_uuid)
+    diagnosis: Diagnosis = known[1]
+    return diagnosis
+
+
+def _diagnose(observed: ObservedZone, zone_uuid: str | None) -> Diagnosis:
+    """Derive the diagnosis that ``diagnose`` returns."""
     reports = {
         name: report
         for name, report in observed.reports.items()

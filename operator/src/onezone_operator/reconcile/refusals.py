@@ -1,8 +1,8 @@
 """Decides which steps must wait because of a refusal, and how refusals are reported.
 
 A *refusal* is the rejection of a step, for example by a quota or an admission policy, or a
-controller's failure to create a pod or assign an address. A refused step becomes a ``Wait``, which
-blocks the steps after it. Where those do not need it, the plan drops it with ``unless_refused``.
+controller's failure to create a pod or assign an address. A refused step becomes a ``Wait``, or is
+skipped, as its row in ``reconcile.order`` says.
 ``handlers.refusals`` stores and retries refused steps.
 
 A *step* is one planned action of the operator. A *wait* is a step that changes nothing, and tells
@@ -59,10 +59,7 @@ def step_key(part: Step) -> str:
 
     A changed manifest gets a new key.
     """
-    if not isinstance(part, ApplyObjects):
-        return part.sentence
-    annotations = part.manifests[0]["metadata"].get("annotations", {})
-    return f"{part.sentence} {annotations.get(naming.DESIRED_ANNOTATION)}"
+    return part.key
 
 
 def find_refusal(zone: OneZone, observed: ObservedZone, step: Step | None) -> Wait | None:
@@ -150,10 +147,15 @@ def explain_refusals(zone: OneZone, observed: ObservedZone, step: Step, now: dat
     or address counts only after ``GRACE``.
     """
     if isinstance(step, Nothing):
-        return next(iter(_list_refusals(observed, now)), step)
+        return plan_first_refusal(observed, now) or step
     if step.awaited in _AWAITS_PODS:
         return _controller_waits(observed, now).get(("StatefulSet", zone.name), step)
     return find_refusal(zone, observed, step) or step
+
+
+def plan_first_refusal(observed: ObservedZone, now: datetime) -> Wait | None:
+    """Return a ``Wait`` that names a refused step, pod or address, or None if there is none."""
+    return next(iter(_list_refusals(observed, now)), None)
 
 
 def judge_admission(zone: OneZone, observed: ObservedZone, now: datetime) -> dict[str, Verdict]:

@@ -1,12 +1,14 @@
-"""Describes a zone for which the plan has found nothing to change."""
+"""Describes a zone that waits for a leader, or for which the plan has nothing to change."""
 
 from __future__ import annotations
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.activation import advice, is_inactive
-from onezone_operator.reconcile.quorum import Diagnosis
+from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers
+from onezone_operator.reconcile.servers.membership import plan_lost_quorum
 from onezone_operator.reconcile.servers.spread import note_majority
 from onezone_operator.reconcile.standby import explain_standby
 from onezone_operator.reconcile.steps import (
@@ -14,6 +16,34 @@ from onezone_operator.reconcile.steps import (
     Step,
     Wait,
 )
+from onezone_operator.resources.children import Shape
+
+_AWAITED = {
+    Health.NO_LEADER: "waiting for an election",
+    Health.NO_QUORUM: "waiting for them to come back",
+    Health.SPLIT: "nothing is changed, see the servers' logs",
+    Health.UNCERTAIN: "waiting for confirmation",
+    Health.UNKNOWN: "waiting for a server",
+}
+"""What a zone without a confirmed leader waits for."""
+
+
+def plan_without_quorum(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
+) -> Step | None:
+    """For a zone without a confirmed leader, plan to create its missing pods, or return a ``Wait``.
+
+    Return None if the zone has a leader with a quorum.
+    """
+    if diagnosis.is_quorate:
+        return None
+    step = plan_lost_quorum(zone, observed, diagnosis, shape)
+    if step is not None:
+        return step
+    finding = explain(zone, observed, diagnosis)
+    message = f"{finding.message}; {_AWAITED.get(finding.health, 'waiting for a leader')}"
+    trouble = [f"{pod.name}: {pod.trouble}" for pod in observed.pods if pod.trouble]
+    return Wait(str(finding.health), "; ".join([message, *trouble]), is_trouble=True)
 
 
 def plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step:

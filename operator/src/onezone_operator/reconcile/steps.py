@@ -3,8 +3,8 @@
 A step is only data. Its ``sentence`` describes it to users, its ``notice`` is the Kubernetes Event
 to record after it, and ``awaited`` is the one-word reason of a step that waits.
 
-A new step needs a class here, a method in ``execute.executor`` that executes it, and a function in
-``forecast`` that simulates it.
+A new step needs a class here, a row in ``order``, a method in ``execute.executor`` that executes
+it, and a function in ``forecast`` that simulates it.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import ClassVar, Literal
 
+from onezone_operator import naming
 from onezone_operator.models.observed import BackupReport, Manifest
 from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
@@ -31,6 +32,25 @@ def rounded_lag(lag: int) -> int:
     With exact figures, a busy zone's status would be rewritten in every reconciliation.
     """
     return 0 if lag < _LAG_SHOWN else 1 << (lag - 1).bit_length()
+
+
+_TARGETS = (
+    *("kind", "name", "part", "server", "secret", "task", "backup", "manifest", "manifests"),
+    *("after", "is_fenced", "owned"),
+)
+"""The fields in which steps say what they act on, and in which direction."""
+
+
+def _identify(target: object) -> str:
+    """Return the name of a step's target. That of a manifest changes with its desired content."""
+    match target:
+        case tuple():
+            return " ".join(map(_identify, target))
+        case {"kind": kind, "metadata": {"name": name} as metadata}:
+            digest = metadata.get("annotations", {}).get(naming.DESIRED_ANNOTATION, "")
+            return f"{kind}/{name}#{digest}"
+        case _:
+            return str(getattr(target, "name", target))
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +74,12 @@ class Step(ABC):
     @abstractmethod
     def sentence(self) -> str:
         """A description of the step for users, as shown in the status."""
+
+    @property
+    def key(self) -> str:
+        """What identifies the step across reconciliations: its class, and what it acts on."""
+        targets = (getattr(self, name) for name in _TARGETS if hasattr(self, name))
+        return " ".join([type(self).__name__, *map(_identify, targets)])
 
     @property
     def notice(self) -> Notice | None:
@@ -631,6 +657,9 @@ class WaitForCatchUp(Rest):
     def awaited(self) -> str:
         return "CatchUp"
 
+
+FENCED = "ServerFenced"
+"""The reason of a wait for a server that a user has fenced, which may last for days."""
 
 STEP_RETRIED = "StepRetried"
 """The reason of the wait that reports a step which the zone could not complete just now."""

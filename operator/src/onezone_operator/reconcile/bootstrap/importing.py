@@ -22,8 +22,11 @@ from onezone_operator.models.observed import ObservedJob, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.configuration import choose_config
+from onezone_operator.reconcile.objects.drift import plan_drift
 from onezone_operator.reconcile.steps import CreateObject, Step, Wait
+from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.importing import build_dry_run_job, dry_run_name
+from onezone_operator.resources.policies import POLICY
 
 
 def pending_import(zone: OneZone, observed: ObservedZone) -> ImportSource | None:
@@ -40,6 +43,15 @@ def approved_digest(zone: OneZone, observed: ObservedZone) -> str:
         return ""
     approval = zone.metadata.annotations.get(naming.APPROVE_IMPORT_ANNOTATION)
     return report.digest if approval == report.digest else ""
+
+
+def plan_import(zone: OneZone, observed: ObservedZone, shape: Shape) -> Step | None:
+    """Plan an import's dry run, after the objects that it needs. Return None if none is pending."""
+    if (dry_run := plan_dry_run(zone, observed)) is None:
+        return None
+    kinds = {"ServiceAccount", "ConfigMap", POLICY}
+    needed = (child for child in build_children(zone, shape) if child["kind"] in kinds)
+    return plan_drift(zone, observed, needed) or dry_run
 
 
 def plan_dry_run(zone: OneZone, observed: ObservedZone) -> Step | None:

@@ -145,6 +145,17 @@ def plan_certificate_request(zone: OneZone, observed: ObservedZone) -> Step | No
     return ApplyObjects((manifest,), (f"{key[0]}/{key[1]}: {drift[0]}",))
 
 
+def plan_upkeep(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, servers: int, now: datetime
+) -> Step | None:
+    """Plan to drop unused certificates, update the request to cert-manager, or rotate the CA."""
+    return (
+        plan_spare_certificates(zone, observed, servers=servers)
+        or plan_certificate_request(zone, observed)
+        or plan_rotation(zone, observed, diagnosis, now)
+    )
+
+
 def plan_rotation(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:

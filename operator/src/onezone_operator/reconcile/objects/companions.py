@@ -19,7 +19,7 @@ from onezone_operator.models.companions import CompanionsStatus
 from onezone_operator.models.observed import Manifest, ObjectKey, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis
-from onezone_operator.reconcile.steps import DeleteObject, Step, Wait, WriteCompanionKeys
+from onezone_operator.reconcile.steps import DeleteObject, Rest, Step, Wait, WriteCompanionKeys
 from onezone_operator.resources.companion_objects import build_companion
 from onezone_operator.resources.companions import COMPANIONS
 from onezone_operator.resources.companions.base import Companion, Link, inner_service
@@ -78,6 +78,16 @@ def is_ready(workload: Manifest) -> bool:
     is_seen = status.get("observedGeneration", -1) >= workload["metadata"].get("generation", 0)
     counts = (status.get(field, 0) for field in ("replicas", "updatedReplicas", "readyReplicas"))
     return is_seen and all(count == wanted for count in counts)
+
+
+def plan_companion_change(companion_steps: tuple[Step, ...]) -> Step | None:
+    """Return the first of the companions' steps that changes something, or None."""
+    return next((step for step in companion_steps if not isinstance(step, Rest)), None)
+
+
+def plan_companion_wait(companion_steps: tuple[Step, ...]) -> Step | None:
+    """Return the first of the companions' waits, a refusal before the wait for a pod, or None."""
+    return min(companion_steps, key=lambda step: step.awaited == "CompanionNotReady", default=None)
 
 
 def plan_companions(

@@ -9,16 +9,52 @@ is a step that changes nothing, and tells the user why.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from onezone_operator import naming
 from onezone_operator.errors import BadConfig
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.zone_config import parse_settings
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_settings
+from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.servers.rollout import outdated_pods
 from onezone_operator.reconcile.steps import Step, Wait, WriteConfigSecret
 from onezone_operator.resources.configuration import render_oned_conf
 from onezone_operator.resources.mysql import check_mysql_settings
+
+
+@dataclass(frozen=True, slots=True)
+class ConfigChoice:
+    """The zone with the oned.conf that its servers get.
+
+    Attributes:
+        refusal: why that is not the one which the spec asks for.
+        write: the step that writes its secret values, before any pod template names them.
+    """
+
+    zone: OneZone
+    refusal: Wait | None = None
+    write: Step | None = None
+
+
+def decide_config(zone: OneZone, observed: ObservedZone) -> ConfigChoice:
+    """Choose the spec's oned.conf, or the present one if the spec or its Secret is refused."""
+    zone, refusal = choose_config(zone, observed)
+    write = None if refusal else plan_config_secret(observed)
+    if refused := find_refusal(zone, observed, write):
+        return ConfigChoice(with_live_config(zone, observed), refused)
+    return ConfigChoice(zone, refusal, write)
+
+
+def plan_config(config: ConfigChoice) -> Step | None:
+    """Plan to write oned.conf's secret values, or return a ``Wait`` if no oned.conf is usable."""
+    return config.write or (config.refusal if config.zone.oned_conf is None else None)
+
+
+def plan_refused_config(config: ConfigChoice) -> Wait | None:
+    """Return the ``Wait`` that says why the servers keep their oned.conf, or None."""
+    return config.refusal
 
 
 def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait | None]:

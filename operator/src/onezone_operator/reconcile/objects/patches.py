@@ -12,7 +12,7 @@ from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.refusals import unless_refused
-from onezone_operator.reconcile.steps import DeleteObject, Step
+from onezone_operator.reconcile.steps import DeleteObject, ProtectObjects, Step
 from onezone_operator.resources.services import second_slice_name
 
 _SLICE = "EndpointSlice"
@@ -31,6 +31,11 @@ class PatchObject(Step):
     def sentence(self) -> str:
         """The step's description for users."""
         return f"Updating the {self.part} of {self.kind} {self.name}"
+
+
+def plan_prune_protection(observed: ObservedZone) -> Step | None:
+    """Plan to annotate the kept Secrets and PVCs that Argo CD could prune, or return None."""
+    return ProtectObjects(observed.unprotected) if observed.unprotected else None
 
 
 def plan_labels(zone: OneZone, observed: ObservedZone) -> Step | None:

@@ -27,6 +27,7 @@ from onezone_operator.reconcile.servers.federation import plan_join
 from onezone_operator.reconcile.servers.fencing import fenced_servers
 from onezone_operator.reconcile.servers.maintenance_windows import find_opening
 from onezone_operator.reconcile.steps import (
+    FENCED,
     CreateObject,
     DeleteObject,
     Nothing,
@@ -165,7 +166,7 @@ def _is_stalling(
             reference = zone.restore.backup_ref if zone.restore else None
             backup = observed.backup(reference.name) if reference else None
             return backup is None or backup.is_finished
-        case "ServerFenced":
+        case reason if reason == FENCED:
             # Either the fence is all that the spec asks for, or it blocks a change.
             is_too_large = len(observed.pods) > zone.spec.replicas
             return is_too_large or conditions["ConfigInSync"].status == "False"
@@ -237,7 +238,7 @@ def _pending(
 
     For a hibernated zone, only ``step`` counts.
     """
-    if not isinstance(step, Nothing) and step.awaited != "ServerFenced":
+    if not isinstance(step, Nothing) and step.awaited != FENCED:
         yield step.reason if isinstance(step, Wait) else type(step).__name__, step.sentence
     if zone.spec.hibernated:
         return
@@ -248,9 +249,9 @@ def _pending(
             yield conditions[kind].reason, conditions[kind].message
     for name in sorted(fenced):
         if (report := observed.reports.get(name)) is not None and report.state != "fenced":
-            yield "ServerFenced", f"Waiting until {name} has cut itself off"
+            yield FENCED, f"Waiting until {name} has cut itself off"
     if (join := plan_join(zone, diagnosis, observed.token)) is not None:
-        yield "ServerFenced", f"{join.sentence}, once no server is fenced"
+        yield FENCED, f"{join.sentence}, once no server is fenced"
     yield from _pending_elsewhere(zone, observed, diagnosis, conditions)
 
 

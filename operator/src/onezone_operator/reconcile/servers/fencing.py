@@ -10,7 +10,7 @@ from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis, majority
-from onezone_operator.reconcile.steps import FenceServer, Step, Wait
+from onezone_operator.reconcile.steps import FENCED, FenceServer, Step, Wait
 
 
 def fenced_servers(observed: ObservedZone) -> frozenset[str]:
@@ -46,7 +46,7 @@ def explain_fences(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) 
     if not marked:
         return None
     names = ", ".join(sorted(marked))
-    return Wait("ServerFenced", f"Fenced (spec.fencedServers): {names}")
+    return Wait(FENCED, f"Fenced (spec.fencedServers): {names}")
 
 
 def foresee_refusal(zone: OneZone, server: str) -> str | None:

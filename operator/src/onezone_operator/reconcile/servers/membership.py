@@ -21,6 +21,7 @@ from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.quorum import Diagnosis, majority
 from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.steps import (
+    FENCED,
     RegisterMember,
     RemoveMember,
     SetReplicas,
@@ -213,7 +214,7 @@ def _shrink(observed: ObservedZone, diagnosis: Diagnosis, last: Member) -> Step:
     assert diagnosis.leader is not None
     pod = observed.pod(last.name)
     if pod is not None and pod.is_fenced:
-        return Wait("ServerFenced", f"Cannot remove {last.name} yet: it is fenced")
+        return Wait(FENCED, f"Cannot remove {last.name} yet: it is fenced")
     remaining = [member for member in diagnosis.voters if member.id != last.id]
     healthy = sum(member.name in diagnosis.healthy for member in remaining)
     if healthy < majority(len(remaining)):

@@ -24,7 +24,7 @@ from onezone_operator.reconcile.servers.fitness import (
 )
 from onezone_operator.reconcile.servers.level import plan_lone_server
 from onezone_operator.reconcile.servers.maintenance_windows import find_opening
-from onezone_operator.reconcile.steps import ReplacePod, Step, Wait
+from onezone_operator.reconcile.steps import FENCED, ReplacePod, Step, Wait
 
 BROKEN_AFTER = timedelta(seconds=30)
 """How long a pod that is neither ready nor answering may take to start."""
@@ -86,9 +86,7 @@ def plan_rollout(
         pod = observed.pod(member.name)
         is_ready = member.name in observed.ready_servers
         if member.name != chosen.name and pod is not None and pod.is_fenced:
-            return Wait(
-                "ServerFenced", f"Cannot replace {chosen.name} yet: {member.name} is fenced"
-            )
+            return Wait(FENCED, f"Cannot replace {chosen.name} yet: {member.name} is fenced")
         if member.name != chosen.name and (not is_ready or member.name not in diagnosis.healthy):
             return Wait(
                 "RolloutWaiting",

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.steps import Wait
 from onezone_operator.resources.rewrites import applied_image
 
 _VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
@@ -185,3 +186,15 @@ def _is_patch(observed: ObservedZone, wanted: Version) -> bool:
     return {(version.major, version.minor) for version in reported if version} == {
         (wanted.major, wanted.minor)
     }
+
+
+def plan_blocked_upgrade(zone: OneZone, observed: ObservedZone) -> Wait | None:
+    """Return a ``Wait`` that says why the spec's image is not rolled out, or None if it is."""
+    if (reason := find_blocked(zone, observed)) is None:
+        return None
+    return Wait(
+        "UpgradeBlocked",
+        f"The image is not rolled out: {reason} (override: annotation "
+        f"{naming.ALLOW_VERSION_ANNOTATION} with the version)",
+        is_trouble=True,
+    )

@@ -22,7 +22,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.quantity import amount, are_equal
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.servers.membership import known_size
-from onezone_operator.reconcile.steps import ExpandVolume, RecreateStatefulSet, Step, Wait
+from onezone_operator.reconcile.steps import ExpandVolume, RecreateStatefulSet, Rest, Step, Wait
 from onezone_operator.reconcile.verdict import Verdict
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
 from onezone_operator.resources.labels import build_label_patch
@@ -207,6 +207,16 @@ def plan_volumes(
     if step is None and growing:
         return Wait(REFUSED, refused, is_trouble=True, is_slow=True)
     return step
+
+
+def plan_volume_change(volume_step: Step | None) -> Step | None:
+    """Return the result of ``plan_volumes`` if it changes something, or else None."""
+    return None if isinstance(volume_step, Rest) else volume_step
+
+
+def plan_volume_wait(volume_step: Step | None) -> Step | None:
+    """Return the result of ``plan_volumes`` if it is a wait, or else None."""
+    return volume_step if isinstance(volume_step, Rest) else None
 
 
 def releases_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> bool:
