@@ -14,10 +14,8 @@ from onezone_operator.reconcile.tasks import fail, report, start, succeed
 from onezone_operator.reconcile.verdict import Standing, as_conditions
 from tests.gitops.judges import PREFIX, SCRIPTS, argo_cd, kstatus
 from tests.operator.support.facts import NOW, build_observed, build_zone
-from tests.operator.support.schemas import schema, walk
+from tests.operator.support.schemas import schema
 from tests.operator.support.standing_facts import FENCED, OLD_LEADER, OLD_PODS, window
-
-PAGE = (ROOT / "docs" / "how-to" / "gitops.md").read_text()
 
 
 def judged(kind, generation, status):
@@ -94,11 +92,3 @@ def test_tasks():
         assert judged("OneZoneTask", 1, status) == expected
     status["conditions"] = status["conditions"][:1]  # as release 0.3 left it
     assert judged("OneZoneTask", 1, status) == ("Current", "Healthy")
-
-
-def test_the_page_names_every_list_whose_items_get_defaults():
-    """Argo CD's default diff replaces a list as a whole, so it sees such a default as a change."""
-    for definition in DEFINITIONS:
-        for path, node in walk(schema(definition)["properties"]["spec"]):
-            if "[]" in path and "default" in node:
-                assert f"{path.partition('[]')[0].rpartition('.')[2]}`" in PAGE, path

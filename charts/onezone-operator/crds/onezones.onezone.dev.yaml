@@ -2433,11 +2433,12 @@ spec:
                       type: object
                       x-kubernetes-validations:
                       - message: 'minDomains needs whenUnsatisfiable: DoNotSchedule'
-                        rule: '!has(self.minDomains) || self.whenUnsatisfiable == ''DoNotSchedule'''
+                        rule: '!has(self.minDomains) || !has(self.whenUnsatisfiable) || self.whenUnsatisfiable
+                          == ''DoNotSchedule'''
                       properties:
                         maxSkew:
-                          default: 1
-                          description: Greatest difference between the numbers of pods in two domains.
+                          description: 'Greatest difference between the numbers of pods in two domains.
+                            Default: 1.'
                           maximum: 1000
                           minimum: 1
                           type: integer
@@ -2448,8 +2449,7 @@ spec:
                           minLength: 1
                           type: string
                         whenUnsatisfiable:
-                          default: DoNotSchedule
-                          description: Whether it is a requirement or a preference.
+                          description: 'Whether it is a requirement or a preference. Default: DoNotSchedule.'
                           enum:
                           - DoNotSchedule
                           - ScheduleAnyway
@@ -2517,9 +2517,8 @@ spec:
                           description: Whether nodes that nodeSelector and nodeAffinity exclude are left
                             out; Honor by default.
                         nodeTaintsPolicy:
-                          default: Honor
-                          description: Whether tainted nodes are left out. With Ignore, a drained node
-                            may keep its server from running elsewhere.
+                          description: 'Whether tainted nodes are left out. With Ignore, a drained node
+                            may keep its server from running elsewhere. Default: Honor.'
                           enum:
                           - Honor
                           - Ignore
@@ -2684,8 +2683,7 @@ spec:
                           pattern: ^/mnt(/[A-Za-z0-9_][-A-Za-z0-9_.]*)+$
                           type: string
                         readOnly:
-                          default: false
-                          description: Mount it read-only.
+                          description: 'Mount it read-only. Default: false.'
                           type: boolean
                         configMap:
                           description: A ConfigMap.
@@ -2737,8 +2735,7 @@ spec:
                               anyOf:
                               - type: integer
                               - type: string
-                              default: 64Mi
-                              description: The pod is evicted if it stores more.
+                              description: 'The pod is evicted if it stores more. Default: 64Mi.'
                               maxLength: 32
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
@@ -2870,14 +2867,13 @@ spec:
                           minLength: 9
                           type: string
                         durationMinutes:
-                          default: 60
-                          description: Minutes that it stays open. A replacement that has started is finished.
+                          description: 'Minutes that it stays open. A replacement that has started is
+                            finished. Default: 60.'
                           maximum: 10080
                           minimum: 5
                           type: integer
                         timeZone:
-                          default: UTC
-                          description: Time zone of the schedule, such as Europe/Berlin.
+                          description: 'Time zone of the schedule, such as Europe/Berlin. Default: UTC.'
                           maxLength: 64
                           minLength: 1
                           type: string

@@ -36,6 +36,8 @@ class KubeServer:
         """Dry runs; anything else that would write is answered with 405."""
         self.writable: set[str] = set()
         """Kinds that a test allows to be written."""
+        self.conflicts = 0
+        """How many more patches find that someone else has just changed their object."""
         self._runner: web.AppRunner | None = None
 
     async def start(self, port: int, directory: Path) -> Path:
@@ -103,6 +105,9 @@ class KubeServer:
             live = self.world.objects.get((kind, name))
             if live is None:
                 return _failure(404, f'{kind} "{name}" not found')
+            if self.conflicts:
+                self.conflicts -= 1
+                self.world.touch(live)
             version = body.get("metadata", {}).pop("resourceVersion", None)
             if version not in {None, live["metadata"]["resourceVersion"]}:
                 return _failure(409, "the object has been modified")

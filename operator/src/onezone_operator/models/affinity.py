@@ -173,7 +173,10 @@ class SpreadConstraint(Model):
     model_config = ConfigDict(
         json_schema_extra=rules(
             (
-                "!has(self.minDomains) || self.whenUnsatisfiable == 'DoNotSchedule'",
+                (
+                    "!has(self.minDomains) || !has(self.whenUnsatisfiable)"
+                    " || self.whenUnsatisfiable == 'DoNotSchedule'"
+                ),
                 "minDomains needs whenUnsatisfiable: DoNotSchedule",
             ),
         )

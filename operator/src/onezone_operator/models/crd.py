@@ -5,6 +5,7 @@ The result is committed in ``crds/``, and a test fails if it is out of date.
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -223,7 +224,7 @@ def build_crd(definition: Definition = ONEZONE) -> dict[str, Any]:
             "apiVersion": {"type": "string"},
             "kind": {"type": "string"},
             "metadata": {"type": "object"},
-            "spec": _with_default(_schema(definition.spec)),
+            "spec": _with_default(_without_defaults_in_lists(_schema(definition.spec))),
             "status": _without_defaults(_schema(definition.status)) | {"default": _UNSEEN},
         },
     }
@@ -350,6 +351,26 @@ def _resolve(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
         rest = {key: value for key, value in node.items() if key != "anyOf"}
         return {**_resolve(branches[0], defs), **rest}
     return node
+
+
+def _without_defaults_in_lists(schema: dict[str, Any], *, in_list: bool = False) -> dict[str, Any]:
+    """Return a schema in which the fields of a list's items only describe their defaults.
+
+    The operator applies these. If the API server did, Argo CD and ``kubectl apply``, which compare
+    a list as a whole, would always find a difference.
+    """
+    result = dict(schema)
+    if "items" in schema:
+        result["items"] = _without_defaults_in_lists(schema["items"], in_list=True)
+    if "properties" in schema:
+        result["properties"] = {
+            name: _without_defaults_in_lists(each, in_list=in_list)
+            for name, each in schema["properties"].items()
+        }
+    if in_list and (default := result.pop("default", None)) is not None:
+        shown = default if isinstance(default, str) else json.dumps(default)
+        result["description"] = f"{schema['description']} Default: {shown}."
+    return result
 
 
 def _without_defaults(node: Any) -> Any:

@@ -6,6 +6,7 @@ Both kinds are called *requests*, and have the type ``Asked``.
 from __future__ import annotations
 
 import asyncio
+import functools
 import time
 from collections.abc import Callable
 from typing import Any
@@ -19,11 +20,11 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.plugin import gather
+from onezone_operator.plugin.edits import MANAGER, edit, retried
 from onezone_operator.plugin.session import now, rendered
 
 EXIT_FAILED = 1
 EXIT_LATE = 4
-MANAGER = "kubectl-onezone"
 POLL_SECONDS = 0.5
 
 UNSEEN_SECONDS = 15.0
@@ -40,20 +41,25 @@ async def create(kube: KubeReader, zone: Manifest, kind: str, word: str, **spec:
     """Create and return a request named ``<zone>-<word>-<time>``, with the ``spec`` fields set."""
     name = zone["metadata"]["name"]
     namespace = zone["metadata"]["namespace"]
-    moment = f"{word}-{now():%Y%m%d%H%M%S}"
-    manifest = {
-        "apiVersion": naming.API_VERSION,
-        "kind": kind,
-        "metadata": {
-            "name": f"{name[: naming.BACKUP_NAME_MAX - len(moment) - 1]}-{moment}",
-            "namespace": namespace,
-        },
-        "spec": {
-            "zoneRef": {"name": name},
-            **{key: value for key, value in spec.items() if value is not None},
-        },
-    }
-    return _parse(kind, await kube.create(manifest, manager=MANAGER))
+
+    async def attempt() -> Manifest:
+        """Create the request with the present time. Raise ``Conflict`` if that name is taken."""
+        moment = f"{word}-{now():%Y%m%d%H%M%S}"
+        manifest = {
+            "apiVersion": naming.API_VERSION,
+            "kind": kind,
+            "metadata": {
+                "name": f"{name[: naming.BACKUP_NAME_MAX - len(moment) - 1]}-{moment}",
+                "namespace": namespace,
+            },
+            "spec": {
+                "zoneRef": {"name": name},
+                **{key: value for key, value in spec.items() if value is not None},
+            },
+        }
+        return await kube.create(manifest, manager=MANAGER)
+
+    return _parse(kind, await retried(attempt))
 
 
 async def preview_first(
@@ -85,13 +91,16 @@ async def preview_first(
         click.echo("Dry run: nothing was changed. To carry it out, add --confirm", err=True)
         click.echo(f"to discard it: kubectl {discard}", err=True)
         return 0
-    change = {"spec": {"confirm": True}}
-    confirmed = await kube.patch(
-        naming.TASK_KIND, task.metadata.namespace, task.name, change, manager=MANAGER
-    )
+    confirmed = await retried(functools.partial(_confirm, kube, task))
     rest = max(1.0, end - time.monotonic())
-    parsed = OneZoneTask.model_validate(confirmed)
-    return await follow(kube, parsed, wait=wait, seconds=rest, output=output)
+    return await follow(kube, confirmed, wait=wait, seconds=rest, output=output)
+
+
+async def _confirm(kube: KubeReader, task: OneZoneTask) -> Asked:
+    """Set a task's ``spec.confirm``, and return the updated task."""
+    live = await kube.get(naming.TASK_KIND, task.metadata.namespace, task.name)
+    confirmed = await edit(kube, naming.TASK_KIND, live, {"spec": {"confirm": True}})
+    return OneZoneTask.model_validate(confirmed)
 
 
 async def _unconfirmed(

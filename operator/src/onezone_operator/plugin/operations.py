@@ -27,10 +27,12 @@ from onezone_operator.errors import (
 )
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
+from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import ImpairmentName
 from onezone_operator.plugin import completion, direct, gather
 from onezone_operator.plugin.copies import restored_zone
-from onezone_operator.plugin.follow import EXIT_FAILED, MANAGER, create, follow, preview_first
+from onezone_operator.plugin.edits import edit, retried
+from onezone_operator.plugin.follow import EXIT_FAILED, create, follow, preview_first
 from onezone_operator.plugin.session import (
     Login,
     Seconds,
@@ -332,24 +334,27 @@ def _fence(zone: str, server: str, login: Login, *, is_fenced: bool) -> None:
     """Add a server to ``spec.fencedServers`` or remove it, print the result, and exit."""
     name = str(_server(zone, server))
 
+    async def write(kube: KubeReader, namespace: str) -> tuple[OneZone, str]:
+        """Edit ``spec.fencedServers``. Return the zone as it was, and the server's new state."""
+        raw = await gather.read_one(kube, namespace, zone)
+        parsed = gather.parse_zone(raw)
+        known = {each.name for each in parsed.status.servers}
+        fenced = set(parsed.spec.fenced_servers)
+        if is_fenced and name not in known:
+            have = ", ".join(sorted(known)) or "none"
+            raise NotFound(f"zone {zone} has no server {name}; it has: {have}")
+        if not is_fenced and name not in fenced:
+            return parsed, "not fenced"
+        wanted = fenced | {name} if is_fenced else fenced - {name}
+        await edit(kube, naming.KIND, raw, {"spec": {"fencedServers": sorted(wanted)}})
+        if not is_fenced:
+            return parsed, "no longer fenced"
+        return parsed, "already fenced" if name in fenced else "fenced"
+
     async def call() -> int:
-        """Patch ``spec.fencedServers`` if needed, print the server's state, and return 0."""
+        """Fence or unfence the server, print its state, and return 0."""
         async with login.open() as (kube, namespace):
-            raw = await gather.read_one(kube, namespace, zone)
-            parsed = gather.parse_zone(raw)
-            known = {each.name for each in parsed.status.servers}
-            fenced = raw["spec"].get("fencedServers") or []
-            if is_fenced and name not in known:
-                have = ", ".join(sorted(known)) or "none"
-                raise NotFound(f"zone {zone} has no server {name}; it has: {have}")
-            state = "already fenced" if is_fenced else "not fenced"
-            if (name in fenced) != is_fenced:
-                change = {
-                    "metadata": {"resourceVersion": raw["metadata"]["resourceVersion"]},
-                    "spec": {"fencedServers": sorted({*fenced} ^ {name})},
-                }
-                await kube.patch(naming.KIND, namespace, zone, change, manager=MANAGER)
-                state = "fenced" if is_fenced else "no longer fenced"
+            parsed, state = await retried(lambda: write(kube, namespace))
         if is_fenced and (refusal := foresee_refusal(parsed, name)):
             state = "not fenced yet"
             click.echo(

@@ -7,6 +7,7 @@ The *recovery key* decrypts them, and neither command sends it to the cluster. T
 from __future__ import annotations
 
 import base64
+import functools
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -16,14 +17,14 @@ import click
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, Forbidden, Invalid, NotFound
 from onezone_operator.kube import KubeReader
-from onezone_operator.kube.apply import add_to_secret, create_secret, secret_data
+from onezone_operator.kube.apply import create_secret, secret_data
 from onezone_operator.kube.sealing_keys import create_recovery_key, derive_sealing_key
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.sealing import RECOVERY_KEY, SEALING_KEY
 from onezone_operator.plugin import completion, gather
+from onezone_operator.plugin.edits import MANAGER, edit, retried
 from onezone_operator.plugin.files import create_file, read_text, sync_file
-from onezone_operator.plugin.follow import MANAGER
 from onezone_operator.plugin.session import login_from, login_options, run
 from onezone_operator.reconcile.profile import CONDITION
 
@@ -56,35 +57,42 @@ def seal(
     secret = f"onezone-sealing-{sealing_key.removeprefix('age1')[:10]}"
     login = login_from(options)
 
-    async def call() -> int:
-        """Write any new key file, create the Secret, set ``spec.sealing``, and return 0."""
-        async with login.open() as (kube, namespace):
-            parsed = gather.parse_zone(await gather.read_one(kube, namespace, zone))
-            if parsed.has_profile_key:
-                live = await _read_profile_secret(kube, parsed)
-                _check_replacement(parsed, live, sealing_key, replace=replace)
-                if new_key is not None:
-                    _write(new_key, text)
-                await _store_profile_key(kube, parsed, live, sealing_key)
-                click.echo(f"New backups of {zone} open with {new_key or recovery_key}.")
-                return 0
-            present = parsed.spec.sealing
-            if present is not None and present.secret_ref.name != secret and not replace:
-                raise Invalid(
-                    f"zone {zone} is sealed with Secret {present.secret_ref.name}. To change its"
-                    " key, add --replace, and keep the old one for existing backups"
-                )
-            if new_key is not None:
-                _write(new_key, text)
-            await _create_secret(kube, namespace, secret, sealing_key.encode())
-            change = {"spec": {"sealing": {"secretRef": {"name": secret}}}}
-            written = await kube.patch(naming.KIND, namespace, zone, change, manager=MANAGER)
-        if "sealing" not in written["spec"]:
+    @functools.cache
+    def save_new_key() -> None:
+        """Write the file of --new-key, once."""
+        if new_key is not None:
+            _write(new_key, text)
+
+    async def write(kube: KubeReader, namespace: str) -> str:
+        """Write any new key file, then the Secret and ``spec.sealing``. Return what to print."""
+        raw = await gather.read_one(kube, namespace, zone)
+        parsed = gather.parse_zone(raw)
+        if parsed.has_profile_key:
+            live = await _read_profile_secret(kube, parsed)
+            _check_replacement(parsed, live, sealing_key, replace=replace)
+            save_new_key()
+            await _store_profile_key(kube, parsed, live, sealing_key)
+            return f"New backups of {zone} open with {new_key or recovery_key}."
+        present = parsed.spec.sealing
+        if present is not None and present.secret_ref.name != secret and not replace:
+            raise Invalid(
+                f"zone {zone} is sealed with Secret {present.secret_ref.name}. To change its"
+                " key, add --replace, and keep the old one for existing backups"
+            )
+        save_new_key()
+        await _create_secret(kube, namespace, secret, sealing_key.encode())
+        change = {"spec": {"sealing": {"secretRef": {"name": secret}}}}
+        if "sealing" not in (await edit(kube, naming.KIND, raw, change, must_last=True))["spec"]:
             raise Invalid("the CRD has no spec.sealing: upgrade the CRDs and the operator")
-        click.echo(
+        return (
             f"New backups of {zone} are sealed: spec.sealing.secretRef.name is {secret}.\n"
             f"Keep {new_key or recovery_key} outside the cluster. Nothing else can open them."
         )
+
+    async def call() -> int:
+        """Seal the zone, print the result, and return 0."""
+        async with login.open() as (kube, namespace):
+            click.echo(await retried(lambda: write(kube, namespace)))
         return 0
 
     run(call)
@@ -102,20 +110,21 @@ def take_key(zone: str, file: Path, **options: Any) -> None:
     """
     login = login_from(options)
 
+    async def move(kube: KubeReader, namespace: str) -> None:
+        """Write or verify the file, and remove the key from its Secret."""
+        parsed = gather.parse_zone(await gather.read_one(kube, namespace, zone))
+        live = await _read_profile_secret(kube, parsed)
+        values = secret_data(live)
+        if live is None or not values.get(SEALING_KEY):
+            raise click.ClickException(_why_no_key(parsed))
+        _save(file, zone, values)
+        if RECOVERY_KEY in values:
+            await edit(kube, "Secret", live, {"data": {RECOVERY_KEY: None}})
+
     async def call() -> int:
-        """Write or verify the file, remove the key from its Secret, and return 0."""
+        """Move the key, say so, and return 0."""
         async with login.open() as (kube, namespace):
-            parsed = gather.parse_zone(await gather.read_one(kube, namespace, zone))
-            live = await _read_profile_secret(kube, parsed)
-            values = secret_data(live)
-            if live is None or not values.get(SEALING_KEY):
-                raise click.ClickException(_why_no_key(parsed))
-            _save(file, zone, values)
-            if RECOVERY_KEY in values:
-                version = {"resourceVersion": live["metadata"]["resourceVersion"]}
-                change = {"metadata": version, "data": {RECOVERY_KEY: None}}
-                name = live["metadata"]["name"]
-                await kube.patch("Secret", namespace, name, change, manager=MANAGER)
+            await retried(lambda: move(kube, namespace))
         click.echo(
             f"The recovery key of {zone} is in {file}, and no longer in the cluster.\n"
             "Keep the file safe, and apart from the backups. Nothing else can open them."
@@ -194,12 +203,12 @@ async def _store_profile_key(
     kube: KubeReader, zone: OneZone, live: Manifest | None, key: str
 ) -> None:
     """Write a sealing key into the profile's Secret, which was read as ``live``."""
-    values = {SEALING_KEY: key.encode()}
     if live is not None:
-        await add_to_secret(kube, zone, live, values)
+        encoded = base64.b64encode(key.encode()).decode()
+        await edit(kube, "Secret", live, {"data": {SEALING_KEY: encoded}})
         return
     name = naming.sealing_secret_name(zone.name)
-    await create_secret(kube, zone, name, values, live=None, owned=False)
+    await create_secret(kube, zone, name, {SEALING_KEY: key.encode()}, live=None, owned=False)
 
 
 def _read(path: Path) -> str:

@@ -17,6 +17,8 @@ import click
 import yaml
 
 from onezone_operator.errors import (
+    Conflict,
+    FactsChanged,
     Forbidden,
     Invalid,
     NotFound,
@@ -31,6 +33,8 @@ _HINTS: tuple[tuple[type[OperatorError], str], ...] = (
     (NotFound, "kubectl onezone status -A"),
     (Forbidden, "kubectl auth can-i --list"),
     (Invalid, "kubectl explain onezone.spec --recursive"),
+    (Conflict, "the same command again"),
+    (FactsChanged, "the same command again"),
     (Unavailable, "kubectl cluster-info"),
     (OperatorError, "kubectl config get-contexts"),
 )

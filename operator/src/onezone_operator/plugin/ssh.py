@@ -16,8 +16,8 @@ from onezone_operator.kube import KubeReader
 from onezone_operator.kube.apply import secret_data
 from onezone_operator.models.observed import Manifest
 from onezone_operator.plugin import completion, gather
+from onezone_operator.plugin.edits import MANAGER, edit, retried
 from onezone_operator.plugin.files import read_text
-from onezone_operator.plugin.follow import MANAGER
 from onezone_operator.plugin.session import login_from, login_options, run
 
 _ENTRY = re.compile(
@@ -68,14 +68,13 @@ def known_hosts(
     async def call() -> int:
         """Print known_hosts, or update it in the Secret and refresh the pods. Return 0."""
         async with login.open() as (kube, namespace):
-            secret = await _read_secret(kube, namespace, zone)
-            old = _lines(secret, naming.KNOWN_HOSTS_KEY)
             if not added and not remove:
-                click.echo(_text(old), nl=False)
+                secret = await _read_secret(kube, namespace, zone)
+                click.echo(_text(_lines(secret, naming.KNOWN_HOSTS_KEY)), nl=False)
                 return 0
-            new = _changed(old, added, remove)
-            written = await _write_known_hosts(kube, secret, new)
-            click.echo(f"Host keys: {len({*new} - {*old})} added, {len({*old} - {*new})} removed")
+            written = await retried(
+                lambda: _change_known_hosts(kube, namespace, zone, added, remove)
+            )
             await _refresh_pods(kube, namespace, zone, written["metadata"]["resourceVersion"])
         return 0
 
@@ -147,19 +146,20 @@ async def _read_secret(kube: KubeReader, namespace: str, zone: str) -> Manifest:
         ) from error
 
 
-async def _write_known_hosts(kube: KubeReader, secret: Manifest, lines: Sequence[str]) -> Manifest:
-    """Replace known_hosts in the Secret, and return the updated Secret.
+async def _change_known_hosts(
+    kube: KubeReader, namespace: str, zone: str, added: Sequence[str], removed: Sequence[str]
+) -> Manifest:
+    """Change known_hosts in the Secret, print how many keys that affects, and return the Secret.
 
-    Raises ``Conflict`` if it has changed since it was read.
+    Raises ``Conflict`` if someone else changes it meanwhile.
     """
-    metadata = secret["metadata"]
-    change = {
-        "metadata": {"resourceVersion": metadata["resourceVersion"]},
-        "data": {naming.KNOWN_HOSTS_KEY: base64.b64encode(_text(lines).encode()).decode()},
-    }
-    return await kube.patch(
-        "Secret", metadata["namespace"], metadata["name"], change, manager=MANAGER
-    )
+    secret = await _read_secret(kube, namespace, zone)
+    old = _lines(secret, naming.KNOWN_HOSTS_KEY)
+    new = _changed(old, added, removed)
+    encoded = base64.b64encode(_text(new).encode()).decode()
+    written = await edit(kube, "Secret", secret, {"data": {naming.KNOWN_HOSTS_KEY: encoded}})
+    click.echo(f"Host keys: {len({*new} - {*old})} added, {len({*old} - {*new})} removed")
+    return written
 
 
 async def _refresh_pods(kube: KubeReader, namespace: str, zone: str, version: str) -> None:

@@ -25,8 +25,9 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.plugin import completion, gather
+from onezone_operator.plugin.edits import MANAGER
 from onezone_operator.plugin.files import create_file
-from onezone_operator.plugin.follow import MANAGER, POLL_SECONDS
+from onezone_operator.plugin.follow import POLL_SECONDS
 from onezone_operator.plugin.session import Login, login_from, login_options, run
 from onezone_operator.resources.backup_job import build_backup_claim
 from onezone_operator.resources.transfer import build_transfer_pod
@@ -163,7 +164,8 @@ async def _create_claim(kube: KubeReader, zone: OneZone, name: str) -> None:
     try:
         await kube.get("PersistentVolumeClaim", zone.namespace, name)
     except NotFound:
-        await kube.create(build_backup_claim(zone, name), manager=MANAGER)
+        with contextlib.suppress(Conflict):  # The operator was faster.
+            await kube.create(build_backup_claim(zone, name), manager=MANAGER)
 
 
 @contextlib.asynccontextmanager

@@ -1,13 +1,10 @@
-"""The API server stores a fixture's lists as they were applied."""
+"""The API server stores lists as they were applied."""
 
 from typing import Any
 
 import pytest
 
-from onezone_operator import naming
 from onezone_operator.models import crd
-
-FIXTURES = [each for each in crd.DEFINITIONS if each.kind in naming.FIXTURE_PLURALS]
 
 
 def defaults_in_lists(schema: dict[str, Any], path: str) -> list[str]:
@@ -18,8 +15,8 @@ def defaults_in_lists(schema: dict[str, Any], path: str) -> list[str]:
     return found + [it for name, each in children.items() for it in defaults_in_lists(each, name)]
 
 
-@pytest.mark.parametrize("definition", FIXTURES, ids=lambda each: each.kind)
+@pytest.mark.parametrize("definition", crd.DEFINITIONS, ids=lambda each: each.kind)
 def test_no_item_of_a_list_has_a_default(definition: crd.Definition):
-    """A list is compared as a whole, so `kubectl apply` would patch it every time."""
+    """A list is compared as a whole, so Argo CD and `kubectl apply` would always patch it."""
     (version,) = crd.build_crd(definition)["spec"]["versions"]
     assert defaults_in_lists(version["schema"]["openAPIV3Schema"], definition.kind) == []
