@@ -80,10 +80,53 @@ def test_server_that_cannot_be_probed_keeps_its_connections():
 
 def test_probes_of_a_dead_server_are_no_reason_for_more():
     cleaner = knowing(calling)
+    cleaner.probed({SERVER: True})
     cleaner.learn([probe], FORGET_SECONDS - 1)
     assert cleaner.servers == (SERVER,)
     cleaner.learn([probe], FORGET_SECONDS)
     assert not cleaner.servers
+
+
+@pytest.mark.parametrize("state", [State.OPEN, State.CLOSED])
+def test_server_that_is_gone_is_probed_again_once_it_has_a_new_connection(state: State):
+    closed = calling._replace(state=State.CLOSED)
+    cleaner = knowing(closed)
+    assert gone_at(cleaner, [True] + [False] * SILENT_PROBES)
+    assert not cleaner.servers
+    cleaner.learn([closed, probe], 10)
+    assert not cleaner.servers
+    assert not cleaner.needs_flows([])
+    again = calling._replace(client=CLIENT._replace(port=40001))
+    assert cleaner.needs_flows([again._replace(state=State.ATTEMPT)])
+    cleaner.learn([closed, again._replace(state=state)], 20)
+    assert gone_at(cleaner, [True] + [False] * SILENT_PROBES)
+
+
+def test_silent_server_is_probed_while_it_has_an_open_connection():
+    """The first probes may have been lost."""
+    cleaner = knowing(calling)
+    gone_at(cleaner, [False] * 60)
+    cleaner.learn([calling], 60)
+    assert cleaner.servers == (SERVER,)
+
+
+def test_table_is_read_only_for_a_reason():
+    cleaner = knowing(calling)
+    assert not cleaner.needs_attempts([probe])
+    assert not cleaner.needs_flows([probe, attempt])
+    assert cleaner.needs_attempts([attempt])
+    assert cleaner.needs_flows([attempt._replace(server=LEADER)])
+    assert cleaner.needs_attempts(None)
+    assert cleaner.needs_flows(None)
+
+
+def test_table_is_read_until_an_attempt_has_ended():
+    """No event tells of its answer."""
+    cleaner = Cleaner()
+    cleaner.stuck([attempt], 0)
+    cleaner.learn([attempt], 0)
+    assert cleaner.needs_attempts([])
+    assert cleaner.needs_flows([])
 
 
 @given(

@@ -6,6 +6,7 @@ that server's network disappears without a word, and the node forwards to anothe
 
 from __future__ import annotations
 
+import itertools
 import os
 import secrets
 import shutil
@@ -16,6 +17,8 @@ import time
 from collections.abc import Iterator
 
 import pytest
+
+from onezone_operator.cleaner.arrivals import EVENTS_MAX, TRUSTED_SECONDS
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(60)]
 
@@ -51,6 +54,38 @@ try:
 except OSError as error:
     said = type(error).__name__
 print(said, time.monotonic() - began, flush=True)
+"""
+
+LISTENER = """
+import socket, sys
+from onezone_operator.cleaner.arrivals import Arrivals
+with Arrivals(socket.AF_INET, (2632, 2633)) as own, Arrivals(socket.AF_INET6, (2633,)) as other:
+    def take(arrivals, now):
+        flows = arrivals.take(now)
+        return flows and [flow.server.ip for flow in flows]
+    for line in sys.stdin:
+        print(take(own, float(line)), take(other, float(line)), flush=True)
+"""
+
+KNOCKS = """
+import socket, sys
+for _ in range(int(sys.argv[3])):
+    with socket.socket() as knock:
+        knock.connect_ex((sys.argv[1], int(sys.argv[2])))
+"""
+
+COUNTING_CLEANER = """
+import asyncio
+from onezone_operator.cleaner import conntrack, service
+def tell(owner, name):
+    function = getattr(owner, name)
+    def told(*arguments, **options):
+        print(name, flush=True)
+        return function(*arguments, **options)
+    setattr(owner, name, told)
+tell(conntrack.Conntrack, "_list")
+tell(service, "_answers")
+asyncio.run(service.clean((2633,)))
 """
 
 
@@ -101,6 +136,7 @@ class Network:
     def start(self, name: str, *words: str) -> subprocess.Popen[str]:
         process = subprocess.Popen(
             [*self.inside(name), sys.executable, *words],
+            stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -233,3 +269,47 @@ def test_connections_to_a_living_server_stay(network: Network):
     assert answer(network.call("/"))[0] == "second"
     time.sleep(3)  # nothing happens, which is no event either
     assert client.poll() is None
+
+
+def test_table_is_not_read_at_rest(network: Network):
+    """Not even for the cleaner's own probes."""
+    until_answered(network)
+    cleaner = network.start("node", "-c", COUNTING_CLEANER)
+    until_watched(cleaner, SERVERS[0])
+    assert list(itertools.islice(cleaner.stdout or (), 4)) == ["_answers\n"] * 4
+
+
+def test_server_that_is_first_called_later_is_watched(network: Network):
+    until_answered(network)
+    cleaner = network.clean()
+    until_watched(cleaner, SERVERS[0])
+    network.lead_to(SERVERS[1])
+    since = time.monotonic()
+    assert answer(network.call("/"))[0] == "second"
+    until_watched(cleaner, SERVERS[1])
+    assert time.monotonic() - since < TRUSTED_SECONDS / 2
+
+
+def test_arrivals_are_complete_or_unknown(network: Network):
+    until_answered(network)
+    listener = network.start("node", "-c", LISTENER)
+
+    def take(now: float = 0) -> str:
+        assert listener.stdin is not None
+        assert listener.stdout is not None
+        print(now, file=listener.stdin, flush=True)
+        return listener.stdout.readline().strip()
+
+    def knock(address: str, port: int, times: int) -> None:
+        run(*network.inside("client"), sys.executable, "-c", KNOCKS, address, port, times)
+
+    assert take() == "None None"
+    knock(SERVERS[0], 80, EVENTS_MAX)
+    knock(SERVICE, 2633, 1)
+    assert take() == f"['{SERVERS[0]}'] []"
+    knock(SERVERS[0], 2632, 2 * EVENTS_MAX)
+    assert take() == "None []"
+    assert take() == "[] []"
+    assert take(TRUSTED_SECONDS) == "None None"
+    run(*network.inside("node"), "sysctl", "-qw", "net.netfilter.nf_conntrack_events=0")
+    assert take(TRUSTED_SECONDS) == "None None"

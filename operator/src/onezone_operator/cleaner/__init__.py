@@ -13,7 +13,7 @@ servers in it, and:
 - resets open connections to a dead server, so that the client gets an error at once.
 
 It needs CAP_NET_ADMIN in the host network, and no access to the Kubernetes API. `decisions` is
-pure, `conntrack` talks to the kernel, `entries` parses its replies, and `service` runs the loops.
-Begin with `service`. A *flow* is one connection in the conntrack table, and an *attempt* is a flow
-that has had no reply yet.
+pure, `conntrack` talks to the kernel, `arrivals` hears of new connections, `entries` parses the
+kernel's messages, and `service` runs the loops. Begin with `service`. A *flow* is one connection in
+the conntrack table, and an *attempt* is a flow that has had no reply yet.
 """

@@ -75,10 +75,14 @@ class _Server:
         seen: when the table last had a connection to it, in the caller's monotonic seconds.
         missed: probes missed since its last answer. None until it first answers, because a
             NetworkPolicy may admit clients but not this node.
+        clients: those of its answered connections, when the table was last read.
+        may_live: one of these was open or new. Without that, a silent server is not probed.
     """
 
     seen: float
     missed: int | None = None
+    clients: frozenset[Address] = frozenset()
+    may_live: bool = False
 
 
 @dataclass(slots=True)
@@ -87,6 +91,24 @@ class Cleaner:
 
     _attempts: dict[Flow, float] = field(default_factory=dict)
     _servers: dict[Address, _Server] = field(default_factory=dict)
+    _awaits_answers: bool = field(default=False, init=False)
+    """Whether ``learn`` last saw an attempt, whose answer may reveal a server."""
+
+    def needs_attempts(self, arrivals: Iterable[Flow] | None) -> bool:
+        """Return True if ``stuck`` could find anything, so that the table must be read for it.
+
+        ``arrivals`` are the connections that began since the last call, or None if unknown.
+        """
+        return arrivals is None or self.has_attempts or not all(map(self._is_direct, arrivals))
+
+    def needs_flows(self, arrivals: Iterable[Flow] | None) -> bool:
+        """Return True if ``learn`` could find a further server to probe.
+
+        ``arrivals`` are the connections that began since the last call, or None if unknown.
+        """
+        if arrivals is None or self._awaits_answers:
+            return True
+        return not {flow.server for flow in arrivals} <= set(self.servers)
 
     def stuck(self, flows: Iterable[Flow], now: float) -> list[Flow]:
         """Record the unanswered attempts in ``flows``, and return those that are stuck.
@@ -121,8 +143,20 @@ class Cleaner:
 
         Drop the servers that have had no such connection for ``FORGET_SECONDS``.
         """
-        for address in {flow.server for flow in flows if flow.state is not State.ATTEMPT}:
-            self._servers.setdefault(address, _Server(now)).seen = now
+        answered: dict[Address, list[Flow]] = {address: [] for address in self._servers}
+        self._awaits_answers = False
+        for flow in flows:
+            if flow.state is not State.ATTEMPT:
+                answered.setdefault(flow.server, []).append(flow)
+            elif not self._is_direct(flow):
+                self._awaits_answers = True
+        for address, own in answered.items():
+            server = self._servers.setdefault(address, _Server(now))
+            server.seen = now if own else server.seen
+            server.may_live = any(
+                flow.state is State.OPEN or flow.client not in server.clients for flow in own
+            )
+            server.clients = frozenset(flow.client for flow in own)
         self._servers = {
             address: server
             for address, server in self._servers.items()
@@ -131,8 +165,12 @@ class Cleaner:
 
     @property
     def servers(self) -> Collection[Address]:
-        """The servers to probe."""
-        return tuple(self._servers)
+        """The servers to probe: those that answer, and those whose connections suggest it."""
+        return tuple(
+            address
+            for address, server in self._servers.items()
+            if server.missed is not None or server.may_live
+        )
 
     def probed(self, answers: Mapping[Address, bool]) -> Changes:
         """Record one round of probes, and return the servers that began or ceased to answer.
@@ -152,5 +190,6 @@ class Cleaner:
                 server.missed += 1
                 if server.missed == SILENT_PROBES:
                     server.missed = None
+                    server.may_live = False
                     changes.gone.add(address)
         return changes

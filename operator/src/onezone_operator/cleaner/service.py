@@ -2,7 +2,7 @@
 
 One loop deletes unanswered connection attempts from the node's conntrack table, so that the
 client's retransmission is routed again. The other probes the servers, and resets the connections to
-dead ones.
+dead ones. Both read the table only when a new connection gives them a reason.
 """
 
 from __future__ import annotations
@@ -12,13 +12,14 @@ import contextlib
 import socket
 import struct
 import time
-from collections.abc import Collection
+from collections.abc import Awaitable, Callable, Collection
 from pathlib import Path
 
 import structlog
 from prometheus_client import Counter
 
 from onezone_operator import naming
+from onezone_operator.cleaner.arrivals import Arrivals
 from onezone_operator.cleaner.conntrack import Conntrack
 from onezone_operator.cleaner.decisions import Address, Cleaner, State
 
@@ -35,7 +36,7 @@ PROBE_TIMEOUT_SECONDS = 0.5
 
 LEARN_SECONDS = 2.0
 LEARN_SHARE = 0.05
-"""The whole table is read at this interval, or less often to stay within this share of a core."""
+"""The whole table is read at most at this interval, and within this share of a core."""
 
 RESETS_MAX = 256
 """The most connections that are reset concurrently. Each needs a socket."""
@@ -52,6 +53,8 @@ CLEANED = Counter(
     ("action",),
 )
 
+_Loop = Callable[[Cleaner, Conntrack, Arrivals], Awaitable[None]]
+
 log = structlog.get_logger()
 
 
@@ -62,46 +65,52 @@ async def clean(ports: Collection[int]) -> None:
         ExceptionGroup: a loop failed, for example with ``OSError`` because the node has no
             conntrack table or this process may not access it.
     """
+
+    async def run(loop: _Loop, cleaner: Cleaner, family: socket.AddressFamily) -> None:
+        """Run one loop, with sockets of its own."""
+        async with Conntrack(family, ports) as table:
+            with Arrivals(family, ports) as arrivals:
+                await loop(cleaner, table, arrivals)
+
     async with asyncio.TaskGroup() as tasks:
         for family in _families():
             cleaner = Cleaner()
             for loop in (_free_attempts, _watch_servers):
-                tasks.create_task(loop(cleaner, Conntrack(family, ports)))
+                tasks.create_task(run(loop, cleaner, family))
 
 
-async def _free_attempts(cleaner: Cleaner, table: Conntrack) -> None:
+async def _free_attempts(cleaner: Cleaner, table: Conntrack, arrivals: Arrivals) -> None:
     """Poll the table and delete the entries of stuck connection attempts, until cancelled."""
-    async with table:
-        while True:
-            started = time.monotonic()
-            if stuck := cleaner.stuck(await table.attempts(), started):
-                for flow in stuck:
-                    await table.forget(flow)
-                CLEANED.labels("forgotten").inc(len(stuck))
-                servers = sorted({flow.server.ip for flow in stuck})
-                log.info("attempts forgotten", servers=servers, attempts=len(stuck))
-            pause = URGENT_SECONDS if cleaner.has_attempts else ATTEMPTS_SECONDS
-            await asyncio.sleep(started + pause - time.monotonic())
+    while True:
+        started = time.monotonic()
+        attempts = await table.attempts() if cleaner.needs_attempts(arrivals.take(started)) else ()
+        if stuck := cleaner.stuck(attempts, started):
+            for flow in stuck:
+                await table.forget(flow)
+            CLEANED.labels("forgotten").inc(len(stuck))
+            servers = sorted({flow.server.ip for flow in stuck})
+            log.info("attempts forgotten", servers=servers, attempts=len(stuck))
+        pause = URGENT_SECONDS if cleaner.has_attempts else ATTEMPTS_SECONDS
+        await asyncio.sleep(started + pause - time.monotonic())
 
 
-async def _watch_servers(cleaner: Cleaner, table: Conntrack) -> None:
+async def _watch_servers(cleaner: Cleaner, table: Conntrack, arrivals: Arrivals) -> None:
     """Probe the servers in the table, and reset connections to dead ones, until cancelled."""
     learn_at = time.monotonic()
-    async with table:
-        while True:
-            started = time.monotonic()
-            if started >= learn_at:
-                used = time.process_time()
-                cleaner.learn(await table.flows(), started)
-                learn_at = started + max(LEARN_SECONDS, (time.process_time() - used) / LEARN_SHARE)
-            servers = cleaner.servers
-            answers = await asyncio.gather(*map(_answers, servers))
-            changes = cleaner.probed(dict(zip(servers, answers, strict=True)))
-            for server in changes.watched:
-                log.info("server watched", server=server.ip, port=server.port)
-            if changes.gone:
-                await _reset(table, changes.gone)
-            await asyncio.sleep(started + PROBES_SECONDS - time.monotonic())
+    while True:
+        started = time.monotonic()
+        if started >= learn_at and cleaner.needs_flows(arrivals.take(started)):
+            used = time.process_time()
+            cleaner.learn(await table.flows(), started)
+            learn_at = started + max(LEARN_SECONDS, (time.process_time() - used) / LEARN_SHARE)
+        servers = cleaner.servers
+        answers = await asyncio.gather(*map(_answers, servers))
+        changes = cleaner.probed(dict(zip(servers, answers, strict=True)))
+        for server in changes.watched:
+            log.info("server watched", server=server.ip, port=server.port)
+        if changes.gone:
+            await _reset(table, changes.gone)
+        await asyncio.sleep(started + PROBES_SECONDS - time.monotonic())
 
 
 async def _reset(table: Conntrack, gone: Collection[Address]) -> None:
