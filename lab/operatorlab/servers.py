@@ -122,6 +122,7 @@ class Servers:
         leads = server == zone.leader
         ids = {each.name: each.id for each in zone.members}
         knows = server in ids
+        commit = int(time.monotonic())  # A zone's log grows even while nobody calls it.
         report: dict[str, Any] = {
             "version": "0.1.0",
             "name": server,
@@ -130,7 +131,9 @@ class Servers:
             "state": "leader" if leads else "follower",
             "term": zone.term,
             "leader_id": ids.get(zone.leader, -1),
-            "commit": 100,
+            "commit": commit,
+            "log_index": commit,
+            "time": int(time.time()),
             "serving": leads,
             "initialised": knows,
             "configuration_committed": True,
@@ -141,7 +144,7 @@ class Servers:
                     "name": each.name,
                     "endpoint": f"http://{each.name}:{API_PORT}/RPC2",
                     "voter": each.is_voter,
-                    "match": 100 if leads else None,
+                    "match": commit if leads else None,
                     "lag": 0 if leads else None,
                     "last_contact_seconds": _contact(zone, each.name) if leads else None,
                 }
@@ -187,7 +190,7 @@ class Servers:
 
 
 def _contact(zone: _Zone, name: str) -> float:
-    return 0.05 if name in zone.up else 60.0
+    return time.monotonic() % 0.1 if name in zone.up else 60.0
 
 
 def _answer(success: bool, value: Any) -> web.Response:

@@ -49,6 +49,15 @@ def test_labels_and_taints(spec, scheduling, is_eligible, is_usable):
     assert (node.is_eligible(rules), node.is_usable(rules)) == (is_eligible, is_usable)
 
 
+def test_heartbeat_changes_no_cached_node():
+    def cached(beat):
+        ready = {"type": "Ready", "status": "True", "lastHeartbeatTime": beat}
+        status = {"nodeInfo": {}, "conditions": [ready]}
+        return compacted({"metadata": {"name": "a", "resourceVersion": beat}, "status": status})
+
+    assert cached("1") == cached("2")
+
+
 def test_limits_repeat_no_constraint_of_the_user():
     stated = [
         {"topologyKey": AVAILABILITY_ZONE, "maxSkew": 3},

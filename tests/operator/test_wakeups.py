@@ -111,6 +111,36 @@ async def test_stop_meets_a_wakeup(turns):
     assert passes.count <= 2
 
 
+@pytest.mark.parametrize("last", [False, RuntimeError("a bug")])
+async def test_polls_replace_passes_until_one_finds_a_change(last):
+    polls = Passes(True, True, True, last)
+    passes = Passes(Outcome("", 0, lambda: polls("a", "zone")))
+    wakeups = queue(passes)
+    wakeups.wake("a", "zone")
+    await passes.wait_until(2)
+    assert (passes.count, polls.count) == (2, 4)
+    await wakeups.stop()
+
+
+@pytest.mark.parametrize("woken", ["0", "9", "new"], ids=["polled", "waits for its poll", "new"])
+async def test_event_waits_for_no_poll(woken):
+    """More zones are polled than there are slots, and no poll ever ends."""
+    polls = Passes()
+    polls.gate.clear()
+    passes = Passes(*[Outcome("", 0, lambda: polls("a", "zone"))] * 10)
+    wakeups = queue(passes)
+    for number in range(10):
+        wakeups.wake("a", str(number))
+    await passes.wait_until(10)
+    for _ in range(20):
+        await asyncio.sleep(0)
+    assert polls.running == 4
+    wakeups.wake("a", woken)
+    await passes.wait_until(11)
+    assert polls.count == 0
+    await wakeups.stop()
+
+
 async def test_backoff_is_bounded():
     wakeups = queue(Passes())
     assert all(0 < wakeups._backoff.seconds(failures) <= 1.0 for failures in (1, 2, 5, 1000))

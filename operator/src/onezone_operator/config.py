@@ -189,10 +189,10 @@ class Settings(BaseSettings):
     ``ONEZONE_POD_IP`` unless it is set."""
 
     steady_seconds: Annotated[float, Field(ge=1, le=60)] = 5.0
-    """Seconds between reconciliations of a stable zone.
+    """Seconds between polls of an idle zone, and between reconciliations during a long wait.
 
-    The servers' state cannot be watched, so this is the longest delay before the operator notices a
-    change in it.
+    The servers' state and users' Secrets are not watched, so this is the longest delay before the
+    operator notices a change in them.
     """
 
     progress_seconds: Annotated[float, Field(ge=0.1, le=10)] = 1.0

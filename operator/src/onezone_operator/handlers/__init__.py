@@ -8,6 +8,7 @@ Begin with ``reconciler``, which reconciles one zone.
 - ``application``, ``startup``, ``lease_holder``, ``wakeups``: start the process, elect the active
   replica and schedule the reconciliations.
 - ``active_leader``, ``companions``, ``endpoint``: observations that need a call to the leader.
+- ``polls``, ``reads``: find out whether an idle zone needs a reconciliation.
 - ``memory``, ``refusals``: retry state between reconciliations.
 - ``memos``: annotations that preserve statuses across a restore.
 - ``fixtures``, ``tenants``, ``departures``: reconcile fixtures.

@@ -5,6 +5,7 @@ Losing it costs a few API calls.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
@@ -28,6 +29,9 @@ ASK_AGAIN = timedelta(minutes=10)
 
 The storage class may allow it by then, and no event reports that.
 """
+
+SILENCE_KEPT = timedelta(seconds=1)
+"""A reconciliation that follows a poll this closely does not wait again for a silent server."""
 
 
 @dataclass(slots=True)
@@ -56,6 +60,17 @@ class ZoneMemory:
     refusals: Refusals = field(default_factory=Refusals, kw_only=True)
     memo_failures: MemoFailures = field(default_factory=MemoFailures, kw_only=True)
     _attempts: dict[ObjectKey, _Attempts] = field(default_factory=dict)
+    _silence: tuple[datetime, Collection[str]] | None = field(default=None, init=False)
+
+    def note_silence(self, addresses: Collection[str], now: datetime) -> None:
+        """Record the addresses at which no server has answered a poll."""
+        self._silence = now, addresses
+
+    def take_silence(self, now: datetime) -> Collection[str]:
+        """Return the addresses that a poll has just found silent, and forget them."""
+        since, addresses = self._silence or (now, ())
+        self._silence = None
+        return addresses if abs(now - since) < SILENCE_KEPT else ()
 
     def contested(self, now: datetime) -> frozenset[ObjectKey]:
         """Return the objects whose writes are paused, because something keeps reverting them."""
@@ -64,6 +79,10 @@ class ZoneMemory:
             for key, attempts in self._attempts.items()
             if attempts.count >= REPEATS_MAX and now - attempts.last < CONTEST_PAUSE
         )
+
+    def has_retries(self, now: datetime) -> bool:
+        """Return True if a write has failed or is paused, and a reconciliation must repeat it."""
+        return bool(self.refusals.steps or self.contested(now) or self.memo_failures.any_waits(now))
 
     def may_ask_again(self, now: datetime) -> bool:
         """Whether it is time to retry a refused volume expansion."""

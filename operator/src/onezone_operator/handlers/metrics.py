@@ -52,7 +52,7 @@ _API_SECONDS = Histogram(
 )
 _LAST_SUCCESS = Gauge(
     "onezone_operator_last_success_timestamp_seconds",
-    "When the zone was last reconciled successfully",
+    "When the zone was last reconciled successfully, or a poll found it unchanged",
     ["namespace", "zone"],
 )
 _CONDITION = Gauge(

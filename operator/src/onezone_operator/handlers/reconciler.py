@@ -10,7 +10,7 @@ wait. The *route* is the EndpointSlice that sends clients to the leader.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
@@ -47,6 +47,8 @@ from onezone_operator.handlers.metrics import (
     note_backups,
     note_conditions,
 )
+from onezone_operator.handlers.polls import Poll, server_addresses
+from onezone_operator.handlers.reads import Reads
 from onezone_operator.kube.apply import patch_status, write_status
 from onezone_operator.kube.events import create_event
 from onezone_operator.kube.informer import Gap, describe
@@ -91,10 +93,16 @@ def _now() -> datetime:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The result of a reconciliation. ``retry_seconds`` is None if the zone is gone."""
+    """The result of a reconciliation.
+
+    Attributes:
+        retry_seconds: the time until the next one; None if the zone is gone.
+        is_idle: a poll that replaces the next one for as long as it returns True.
+    """
 
     sentence: str
     retry_seconds: float | None
+    is_idle: Callable[[], Awaitable[bool]] | None = field(default=None, compare=False, repr=False)
 
 
 @dataclass(slots=True)
@@ -115,8 +123,9 @@ class Reconciler:
             OperatorError: the reconciliation failed, and should be retried.
         """
         with PASS_SECONDS.time(), bound_contextvars(**_CONTEXT, namespace=namespace, zone=name):
+            reads = Reads()
             try:
-                raw = await read_zone(self.kube, namespace, name)
+                raw = await read_zone(reads.through(self.kube), namespace, name)
             except NotWatched as error:
                 if error.last is not None:
                     with contextlib.suppress(KubeError):  # The status may be forbidden too.
@@ -133,44 +142,49 @@ class Reconciler:
                 await self._report_unreadable(raw, text)
                 raise OperatorError(text) from error
             try:
-                observation = await self._observe(zone)
+                observation = await self._observe(zone, reads)
             except (Forbidden, Invalid, NotWatched) as error:
                 await self._report_unobserved(raw, str(error))
                 raise
             failures = self.memories[namespace, name].memo_failures
             keeper = MemoKeeper(self.kube, zone, failures, self.clock())
             zone, observed = await keeper.update(observation.zone)
-            return await self._run(zone, replace(observation, zone=observed))
+            return await self._run(zone, replace(observation, zone=observed), reads)
 
-    async def _observe(self, zone: OneZone) -> Observation:
+    async def _observe(self, zone: OneZone, reads: Reads) -> Observation:
         """Collect the planner's input from Kubernetes, the servers and the zone's retry state.
 
-        Refused steps are forgotten if the spec or the credentials have changed.
+        Refused steps are forgotten if the spec or the credentials have changed. Each call except
+        ``/status`` is recorded in ``reads``, and each poll of an idle zone repeats it.
         """
-        observation = await observe_kubernetes(self.kube, zone)
-        addresses = {
-            pod.name: pod.address for pod in observation.zone.pods if pod.address is not None
-        }
-        reports = await self.zone_api.read_reports(addresses)
+        kube, zone_api = reads.through(self.kube), reads.through(self.zone_api)
+        observation = await observe_kubernetes(kube, zone)
         memory = self.memories.setdefault((zone.namespace, zone.name), ZoneMemory())
+        silent = memory.take_silence(self.clock())
+        addresses = server_addresses(observation.zone)
+        reports = await self.zone_api.read_reports(
+            {name: address for name, address in addresses.items() if address not in silent}
+        )
         memory.refusals.note_inputs(zone, observation.zone)
         observed = replace(
-            await observe_refusals(self.kube, zone, observation.zone),
+            await observe_refusals(kube, zone, observation.zone),
             refused_steps=memory.refusals.steps,
             reports=reports,
             contested=memory.contested(self.clock()),
             asks_again=memory.may_ask_again(self.clock()),
             allowed=self.settings.allowed,
             default_image=self.settings.oned_image,
-            unwatched=". ".join(describe(self.find_gaps(zone.namespace))),
+            unwatched=await reads.record(self._describe_gaps, zone.namespace),
         )
-        observed = await observe_companions(
-            self.kube, self.zone_api, zone, observed, observation.credentials
-        )
-        observed = await observe_endpoint(self.zone_api, zone, observed, observation.credentials)
+        observed = await observe_companions(kube, zone_api, zone, observed, observation.credentials)
+        observed = await observe_endpoint(zone_api, zone, observed, observation.credentials)
         return replace(observation, zone=observed)
 
-    async def _run(self, zone: OneZone, observation: Observation) -> Outcome:
+    async def _describe_gaps(self, namespace: str) -> str:
+        """Return which kinds cannot be watched in a namespace, and why; "" if all can."""
+        return ". ".join(describe(self.find_gaps(namespace)))
+
+    async def _run(self, zone: OneZone, observation: Observation, reads: Reads) -> Outcome:
         """Plan one step, write the status, execute the step, and update the retry state.
 
         If Kubernetes refuses the step, the outcome has its message. A ``ZoneFailure`` is written to
@@ -221,7 +235,19 @@ class Reconciler:
             log.info("step done", outcome=step.sentence)
             if step.notice is not None:
                 await self._record_event(zone, step.notice)
-        return Outcome(step.sentence, self._retry_seconds(step))
+        outcome = Outcome(step.sentence, self._retry_seconds(step))
+        if not isinstance(step, Nothing) or memory.has_retries(self.clock()):
+            return outcome
+        poll = Poll(
+            zone,
+            observed,
+            step,
+            reads=reads,
+            zone_api=self.zone_api,
+            memory=memory,
+            clock=self.clock,
+        )
+        return replace(outcome, is_idle=poll.is_idle)
 
     def _choose_retry(self, zone: OneZone, observed: ObservedZone, planned: Step) -> Step | None:
         """Return a step that Kubernetes refused and whose retry is due, or None.

@@ -1,7 +1,8 @@
 """The work queue: coalesces wake-ups, and runs one reconciliation at a time per zone.
 
 Each zone has one task, which reconciles and then sleeps until it is woken or due. After errors it
-backs off exponentially.
+backs off exponentially. An idle zone is only polled, in a queue of its own, so that no event waits
+for a poll.
 """
 
 from __future__ import annotations
@@ -49,13 +50,15 @@ class Wakeups:
 
         Args:
             run_pass: reconciles one zone, given its namespace and name.
-            concurrent_passes: the most zones that are reconciled at the same time.
+            concurrent_passes: the most zones that are reconciled at the same time. As many more
+                may be polled.
             backoff_max_seconds: the longest pause after errors.
             has_metrics: whether this queue updates the metrics of zones and waiting times.
         """
         self._has_metrics = has_metrics
         self._run_pass = run_pass
         self._slots = asyncio.Semaphore(concurrent_passes)
+        self._poll_slots = asyncio.Semaphore(concurrent_passes)
         self._backoff = Backoff(0.5, backoff_max_seconds, jitter=0.3)
         self._signals: dict[Key, asyncio.Event] = {}
         self._tasks = Supervisor()
@@ -91,12 +94,32 @@ class Wakeups:
             if outcome is None:
                 # Ignore wake-ups during the backoff: errors tend to cause many of them.
                 await asyncio.sleep(self._backoff.seconds(failures))
+            elif outcome.retry_seconds is not None and outcome.is_idle is not None:
+                polls = self._poll(key, outcome.is_idle, outcome.retry_seconds)
+                polling = self._tasks.awaited(f"poll {key[0]}/{key[1]}", polls)
+                await signal.wait()
+                polling.cancel()
             elif outcome.retry_seconds is not None:
                 await _wait(signal, outcome.retry_seconds)
             elif not signal.is_set():
                 self._forget(key)
                 return
             self._due_since.setdefault(key, time.monotonic())
+
+    async def _poll(self, key: Key, is_idle: Callable[[], Awaitable[bool]], seconds: float) -> None:
+        """Call ``is_idle`` at this interval until it returns False or fails. Then wake the zone."""
+        try:
+            while True:
+                await asyncio.sleep(seconds)
+                async with self._poll_slots:
+                    if not await is_idle():
+                        break
+                if self._has_metrics:
+                    note_success(*key)
+        except Exception:
+            ERRORS.labels(_UNEXPECTED).inc()
+            log.exception("poll failed unexpectedly", zone=key[1], namespace=key[0])
+        self.wake(*key)
 
     def _forget(self, key: Key) -> None:
         """Remove a zone whose task ends from the queue and the metrics."""

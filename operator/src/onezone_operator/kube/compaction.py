@@ -27,9 +27,16 @@ def compacted(live: Manifest) -> Manifest:
 
 
 def _trim_node(node: Manifest) -> Manifest:
-    """Return a Node without annotations, and with only the Ready condition as its status."""
-    ready = [state for state in node["status"].get("conditions") or () if state["type"] == "Ready"]
-    metadata = {**node["metadata"], "annotations": {}}
+    """Return a Node without annotations, and with only its readiness as its status.
+
+    Nothing is left that a heartbeat changes, which would end the idleness of every zone.
+    """
+    ready = [
+        {"type": "Ready", "status": state["status"]}
+        for state in node["status"].get("conditions") or ()
+        if state["type"] == "Ready"
+    ]
+    metadata = {**node["metadata"], "annotations": {}, "resourceVersion": ""}
     return {**node, "metadata": metadata, "status": {"conditions": ready}}
 
 

@@ -60,6 +60,10 @@ class MemoFailures:
         _, due = self._retries.get(metadata.uid, (0, now))
         return metadata.deletion_timestamp is None and now >= due
 
+    def any_waits(self, now: datetime) -> bool:
+        """Return True if the retry of any failed write is still to come."""
+        return any(now < due for _, due in self._retries.values())
+
     async def report(
         self,
         kube: KubeApi,

@@ -228,7 +228,8 @@ def _text(value: Any) -> str:
 
     It may quote a user's input, and is shown in terminals. Any other type raises ``TypeError``.
     """
-    return "".join(char if char.isprintable() else " " for char in _typed(value, str)[:_TEXT_MAX])
+    text = _typed(value, str)[:_TEXT_MAX]
+    return text if text.isprintable() else "".join(c if c.isprintable() else " " for c in text)
 
 
 def _parse_member(data: Any) -> Member:
