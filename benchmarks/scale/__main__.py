@@ -19,7 +19,11 @@ from lab.results import BENCHMARKS, save
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.scale", description=__doc__)
     parser.add_argument(
-        "--zones", type=int, default=bench.Plan().zones, help="0 skips them: %(default)s"
+        "--zones",
+        type=int,
+        nargs="+",
+        default=[bench.Plan().zones],
+        help="a run for each number; 0 skips them: %(default)s",
     )
     parser.add_argument(
         "--fixtures", type=int, default=fixtures.COUNT, help="0 skips them: %(default)s"
@@ -33,8 +37,8 @@ def main() -> None:
     cpus = machine.pin(asked.cpus)
     with tempfile.TemporaryDirectory() as name:
         found = machine.describe(Path(name), cpus)
-    plan = bench.Plan(zones=asked.zones, idle_seconds=asked.idle_seconds)
-    tables = [bench.tables(asyncio.run(bench.measure(plan)))] if asked.zones else []
+    plans = [bench.Plan(zones, idle_seconds=asked.idle_seconds) for zones in asked.zones if zones]
+    tables = [bench.tables(asyncio.run(bench.measure(plan))) for plan in plans]
     tables += [fixtures.measure(asked.fixtures, asked.idle_seconds)] if asked.fixtures else []
     text = "\n\n".join(["\n".join(found.lines()), *map(str, tables)]) + "\n"
     print(text)

@@ -26,8 +26,9 @@ NAMESPACES = 10
 NETWORK = "198.19.0.0/16"
 WRITING = frozenset({"create", "update", "patch", "delete"})
 PICKED_UP_SECONDS = 60.0
-MAKE_SECONDS = 1800.0
+MAKE_SECONDS = 3600.0
 RESTART_SECONDS = 300.0
+PASSES = "onezone_operator_pass_seconds_count"
 
 CHANGES_MAX = 32
 """Concurrent changes. With more, the benchmark would overload the API server with connections."""
@@ -59,6 +60,8 @@ class Results:
     peak: int = 0
     restarts: list[float] = field(default_factory=list)
     objects: int = 0
+    idle_passes: float = 0.0
+    """Reconciliations of each zone, a minute."""
 
 
 class Watcher:
@@ -162,6 +165,7 @@ async def _make(client: KubeReader, watcher: Watcher, results: Results) -> None:
 async def _idle(lab: Lab, operator: Operator, results: Results) -> None:
     """Measure the operator while nothing changes."""
     await asyncio.sleep(15)
+    passes = operator.metrics()[PASSES]
     mark, cpu = lab.api.mark(), cpu_seconds([operator.pid])
     started = time.monotonic()
     await asyncio.sleep(results.plan.idle_seconds)
@@ -176,6 +180,7 @@ async def _idle(lab: Lab, operator: Operator, results: Results) -> None:
     for kind in ("reads", "watches", "writes", "writes of the Lease"):
         results.idle_calls[kind] = counted[kind] / minutes
     metrics = operator.metrics()
+    results.idle_passes = (metrics[PASSES] - passes) / minutes / results.plan.zones
     results.objects = int(metrics.get("onezone_operator_cached_objects", 0))
     results.resident = memory(operator, "VmRSS")
 
@@ -271,6 +276,7 @@ def tables(results: Results) -> Table:
     table.add("memory at its peak (RSS), MiB", mib(results.peak))
     table.add("restart to steady, longest of three, s", f"{max(results.restarts):.1f}")
     table.add("CPU at rest, % of a core", f"{100 * results.idle_cpu:.0f}")
+    table.add("reconciliations of each zone at rest, a minute", f"{results.idle_passes:.1f}")
     table.add("reads of the API server at rest, a minute", f"{calls['reads']:.1f}")
     table.add("watches begun at rest, a minute", f"{calls['watches']:.1f}")
     table.add("writes at rest, a minute", f"{calls['writes']:.1f}")
