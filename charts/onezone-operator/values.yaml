@@ -127,7 +127,7 @@ rbac:
   # null: if the chart creates ClusterRoles anyway, for rbac.aggregate or for all namespaces.
   readNodes: null
   # rbac.keepVolumes: let the operator patch PersistentVolumes, to keep those of replaced servers. From Kubernetes 1.30, an admission
-  # policy confines that to watchNamespaces. null: as rbac.readNodes, if Helm finds such policies served or all namespaces are watched.
+  # policy confines that to watchNamespaces. null: as rbac.readNodes, but on 1.29 only if all namespaces are watched.
   keepVolumes: null
 
 serviceAccount:

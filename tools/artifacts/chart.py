@@ -16,6 +16,8 @@ from tools.artifacts.dist import Release
 NAME = "onezone-operator"
 SOURCE = commands.ROOT / "charts" / NAME
 NAMESPACE = "onezone-system"
+KUBERNETES = "1.30.0"
+"""The oldest version for install.yaml: the first that can confine the right to keep volumes."""
 HELM_LABELS = ("app.kubernetes.io/managed-by", "helm.sh/chart")
 REPOSITORY = re.compile(rf"^( +repository: )\S+/({'|'.join(images.TARGETS)})$", re.MULTILINE)
 """An image's line in values.yaml. The file is edited as text, to keep its comments."""
@@ -49,8 +51,7 @@ def relocate(package: Path, registry: str, release: Release) -> None:
 
 def _render(folder: Path) -> list[dict[str, Any]]:
     """Return the objects of the default values, without the test and without Helm's labels."""
-    oldest = yaml.safe_load((folder / "Chart.yaml").read_text())["kubeVersion"].removeprefix(">=")
-    options = ("--namespace", NAMESPACE, "--no-hooks", "--kube-version", oldest)
+    options = ("--namespace", NAMESPACE, "--no-hooks", "--kube-version", KUBERNETES)
     text = commands.output("helm", "template", NAME, folder, *options)
     objects = [each for each in yaml.safe_load_all(text) if each]
     templates = [each["spec"]["template"] for each in objects if "template" in each.get("spec", {})]

@@ -101,13 +101,18 @@ metadata:
   labels:
     {{- include "onezone-operator.labels" . | nindent 4 }}
 spec:
+  # With its defaults, because a server-side apply compares this field as a whole.
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       {{- range $rules.finalizers }}
       - apiGroups: {{ toJson .apiGroups }}
         apiVersions: ["*"]
         operations: [UPDATE]
         resources: {{ toJson .resources }}
+        scope: "*"
       {{- end }}
   matchConditions:
     - name: operator

@@ -1,5 +1,6 @@
 {{- $namespaces := include "onezone-operator.namespaces" . }}
-{{- $hasPolicies := .Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy" }}
+{{- /* The version decides, because helm template lists no kinds. An operator without the right says so in its zones' status. */}}
+{{- $hasPolicies := or (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) (.Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy") }}
 {{- $isGranted := and (eq (include "onezone-operator.readNodes" .) "true") (or $hasPolicies (not $namespaces)) }}
 {{- if kindIs "bool" .Values.rbac.keepVolumes }}
 {{- $isGranted = .Values.rbac.keepVolumes }}
@@ -30,7 +31,7 @@ subjects:
   - kind: ServiceAccount
     name: {{ $account }}
     namespace: {{ .Release.Namespace | quote }}
-{{- if and $namespaces (or $hasPolicies (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version)) }}
+{{- if and $namespaces $hasPolicies }}
 ---
 # RBAC cannot confine a right on PersistentVolumes to namespaces, or to one field.
 apiVersion: admissionregistration.k8s.io/v1
@@ -41,12 +42,17 @@ metadata:
     {{- include "onezone-operator.labels" . | nindent 4 }}
 spec:
   failurePolicy: Fail
+  # With its defaults, because a server-side apply compares this field as a whole.
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [UPDATE]
         resources: [persistentvolumes]
+        scope: "*"
   matchConditions:
     - name: by-the-operator
       expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:{{ $account }}"
