@@ -4310,6 +4310,23 @@ spec:
                   waitingFor:
                     type: string
                     description: What the operator waits for, in one word; absent when it does not wait.
+              attention:
+                description: The most urgent thing that a person must do; absent if there is none.
+                required:
+                - reason
+                - message
+                type: object
+                properties:
+                  reason:
+                    description: What it is about, in one word.
+                    type: string
+                  message:
+                    description: What to do.
+                    type: string
+              plannedChange:
+                type: boolean
+                description: True while the zone lacks servers only because the operator creates, scales
+                  or restarts it. Events about its readiness are then not Warnings.
               history:
                 description: The last twenty steps that changed something, the latest last.
                 type: array
@@ -4656,7 +4673,7 @@ spec:
       jsonPath: .status.diagnosis.health
     - name: Status
       type: string
-      jsonPath: .status.plan.message
+      jsonPath: .status['attention','plan'].message
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp

@@ -59,6 +59,8 @@ def used_by(lab: Lab, user: str) -> tuple[set[tuple[str, str]], set[tuple[str, s
         if "resource" not in reference:
             continue  # what there is to ask for at all, which every user may know
         resource = reference["resource"]
+        if resource == "selfsubjectaccessreviews":
+            continue  # Every user may ask for its own rights.
         if "subresource" in reference:
             resource += f"/{reference['subresource']}"
         asked = (resource, event["verb"])

@@ -9,12 +9,14 @@ from pathlib import Path
 
 import pytest
 
+from lab.goprograms import KUBERNETES
 from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import wait_until
 from onezone_operator.errors import Invalid
 from onezone_operator.kube import KubeReader
 from tests.apiserver import rendering
 from tests.apiserver.chart_roles import KINDS, SYSTEM, install, is_aggregated
+from tools import commands
 
 NAMESPACE = "healing"
 OBJECTS = f"/api/v1/namespaces/{NAMESPACE}"
@@ -28,8 +30,7 @@ POLICIES = {
 @pytest.fixture(scope="module")
 def login(lab: Lab) -> Path:
     lab.api.make_namespace(NAMESPACE)
-    settings = (f"watchNamespaces={{{NAMESPACE}}}", "rbac.keepVolumes=true")
-    chart = rendering.render("healing", SYSTEM, *settings)
+    chart = rendering.render("healing", SYSTEM, f"watchNamespaces={{{NAMESPACE}}}")
     for manifest in chart:
         if plural := POLICIES.get(manifest["kind"]):
             lab.api.request("POST", f"/apis/admissionregistration.k8s.io/v1/{plural}", manifest)
@@ -109,3 +110,28 @@ async def test_the_right_covers_only_the_reclaim_policy_of_own_volumes(lab: Lab,
         for name, spec in refused:
             with pytest.raises(Invalid, match="the operator may change only"):
                 await change(name, spec)
+
+
+def test_an_operator_without_the_right_says_so_in_kubectl_get(lab: Lab, tmp_path: Path):
+    namespace = "confined"
+    lab.api.make_namespace(namespace)
+    settings = (f"watchNamespaces={{{namespace}}}", "rbac.aggregate=false")
+    roles = [it for it in rendering.render(namespace, SYSTEM, *settings) if it["kind"] in KINDS]
+    login = lab.api.kubeconfig(namespace, token=lab.api.token(SYSTEM, install(lab, roles)))
+    operator = lab.operator(namespace, kubeconfig=login, namespaces=namespace, read_nodes="false")
+    (tmp_path / "kubectl").symlink_to(KUBERNETES.binary())
+
+    def shows(words: str) -> bool:
+        options = (f"--kubeconfig={login}", f"--cache-dir={tmp_path}", "-n", namespace)
+        return words in commands.output(tmp_path / "kubectl", *options, "get", "onezones")
+
+    try:
+        lab.declare(namespace, "zone", replicas=1)
+        lab.wait_until_steady(namespace, "zone")
+        assert shows("1 of 1 servers, all healthy")
+        lab.declare(namespace, "zone", replicas=1, replaceUnreachableAfterSeconds=300)
+        wait_until(lambda: shows("rbac.keepVolumes"), "shown: the advice")
+        assert not shows("all healthy")
+    finally:
+        lab.end(operator)
+        lab.api.request("DELETE", f"{ZONES}/namespaces/{namespace}/onezones")

@@ -132,6 +132,15 @@ class Zone:
             found = kube.ask(f"{pod}/proxy/status", STATUS_SECONDS)
         return found
 
+    def warnings(self) -> list[str]:
+        """The Warning Events of the namespace, from anybody.
+
+        Impairments are left out: they depend on the machine, such as a slow disk.
+        """
+        selector = "--field-selector=type=Warning,reason!=ServersImpaired"
+        events = kube.kubectl_json("-n", self.namespace, "get", "events", selector)["items"]
+        return [f"{it['involvedObject']['name']} {it['reason']}: {it['message']}" for it in events]
+
     def pods(self) -> list[str]:
         """Names of the servers' pods."""
         servers = f"app.kubernetes.io/instance={self.name},app.kubernetes.io/component=oned"

@@ -77,6 +77,8 @@ def test_the_zone_returns_in_an_empty_namespace(
     manage(lost.namespace, namespace)
     kube.apply(ZONE, "-n", lost.namespace)
     wait_until_protected(lost, "recovery_key", "backups_local")
+    assert lost.warnings() == []
+    assert "take-key" in kube.kubectl("-n", lost.namespace, "get", "onezones")
     authority = https.fingerprint(https.secret(lost, "zone-tls")["ca.crt"])
     assert fingerprint(lost) == authority
 

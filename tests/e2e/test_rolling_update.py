@@ -20,6 +20,7 @@ PATIENCE_SECONDS = 30
 def test_roll_changes_the_leader_once(namespace: str) -> None:
     """Followers first, the leader last, so that the term grows by one."""
     zone = onezones.make(namespace, onezones.example("three-servers"), 3)
+    assert zone.warnings() == []
     with clients.RetryingClient(zone.url(), zone.session()) as client:
         term, before = zone.get()["status"]["term"], uids(zone)
         zone.patch(resources={"requests": {"cpu": "110m", "memory": "128Mi"}})
@@ -29,6 +30,8 @@ def test_roll_changes_the_leader_once(namespace: str) -> None:
         zone.wait_until_ready(3)
         client.first_after(client.done[-1].answered, timeouts.FAILOVER)
         assert zone.get()["status"]["term"] == term + 1
+    # The kubelet still probes a server that is stopping.
+    assert [it for it in zone.warnings() if "Readiness probe" not in it] == []
     assert not client.failed
     assert client.longest_gap() <= timeouts.DRAIN_GAP
     client.assert_nothing_lost(zone)
@@ -48,6 +51,7 @@ def test_bad_image_stops_at_one_pod(namespace: str) -> None:
             writer.wait_for_write(timeouts.FAILOVER)
             assert len(before - uids(zone)) <= 1
             kube.run("sleep", "1")
+        assert any("ZoneDegraded" in warning for warning in zone.warnings())
         zone.patch(image=image)
         zone.wait_until_ready(3, timeouts.ZONE_READY * 2)
     writer.assert_nothing_lost()

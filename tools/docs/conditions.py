@@ -19,15 +19,32 @@ _WORD = re.compile(r"[A-Z][a-z]+([A-Z][A-Za-z]*)*")
 _HEAD = """\
 # Conditions, events and what to do
 
-`kubectl onezone status ZONE` shows the health of a zone and, under `Next`, what the operator does
-or waits for. `kubectl describe onezone ZONE` shows all conditions and events. Look the reason up
-here; the message beside it names the servers and objects.
+`kubectl get onezones` shows under `STATUS` what you must do, or else what the operator does.
+`kubectl onezone status ZONE` lists all of that under `To do` and `Next`, and `kubectl describe
+onezone ZONE` shows all conditions and events. Look the reason up here; the message beside it
+names the servers and objects.
 [Fixtures](fixtures.md#reasons) have their own.
 
 ## Conditions
 
-| condition | healthy zone | meaning |
-|---|---|---|"""
+Three conditions say whether the zone is up, whether your spec is in force, and whether you must
+act:
+"""
+
+_MAIN = ("Ready", "Reconciled", "Stalled")
+
+_TABLE = "| condition | healthy zone | meaning |\n|---|---|---|"
+
+_EVENTS = """
+## Events
+
+While the operator creates, scales, wakes or restarts a zone, `status.plannedChange` is true, and
+events about its readiness and quorum are Normal. They are repeated as Warnings if another server
+fails, a pod cannot start, the zone stalls, or it is not ready five minutes after the operator's
+last step.
+
+| reason | meaning |
+|---|---|"""
 
 _REASONS = """
 ## Reasons
@@ -74,10 +91,11 @@ def _explained() -> dict[str, Any]:
 
 def build_conditions() -> str:
     told = _explained()
-    parts = [_HEAD]
-    parts += [f"| `{k}` | {v['healthy']} | {v['means']} |" for k, v in told["conditions"].items()]
+    rows = {k: f"| `{k}` | {v['healthy']} | {v['means']} |" for k, v in told["conditions"].items()}
+    parts = [_HEAD, _TABLE, *(rows.pop(kind) for kind in _MAIN)]
+    parts += ["\nThe others give the details:\n", _TABLE, *rows.values()]
     parts.append(_REASONS)
     parts += [f"| `{k}` | {v['means']} | {v['do']} |" for k, v in told["reasons"].items()]
-    parts.append("\n## Events\n\n| reason | meaning |\n|---|---|")
+    parts.append(_EVENTS)
     parts += [f"| `{name}` | {means} |" for name, means in told["events"].items()]
     return "\n".join(parts) + "\n"

@@ -44,7 +44,7 @@ conditions:
     means: '`spec.hibernated` is set, and no server runs.'
   Reconciled:
     healthy: 'True'
-    means: The spec is in force. Every kind has this condition and the next two, and exactly one of them is True. See [GitOps](../how-to/gitops.md).
+    means: The spec is in force. Every kind has this condition, `Reconciling` and `Stalled`, and exactly one of them is True. See [GitOps](../how-to/gitops.md).
   Reconciling:
     healthy: 'False'
     means: The spec is coming into force.
@@ -490,6 +490,9 @@ reasons:
   VolumeTerminating:
     means: An old volume is still being deleted.
     do: 'If it lasts, see which pod uses it: `kubectl describe pvc`.'
+  VolumeRightMissing:
+    means: '`spec.replaceUnreachableAfterSeconds` is set, but the operator may not keep the volume of a lost server, and so would not replace it.'
+    do: Set the chart's `rbac.keepVolumes` to true, or remove the field.
   VolumesKept:
     means: Volumes of an earlier zone with this name exist, and the spec restores a backup.
     do: Delete these PVCs, or use another name.
@@ -522,7 +525,7 @@ events:
   CertificatesNotReady: A certificate is missing, invalid or about to expire.
   CertificatesReady: All certificates are valid.
   ConfigInSync: All pods run the current spec.
-  ConfigNotInSync: Pods have to be updated.
+  ConfigNotInSync: Pods have to be updated. A Warning only if something prevents that.
   EndpointChanged: The zone's `ENDPOINT` has got the new scheme of `spec.tls`.
   ExpansionRefused: Kubernetes refuses to expand a volume.
   FederationJoined: The zone has joined the federation of `spec.federation.tokenSecretRef`.
@@ -562,6 +565,7 @@ events:
   TaskSucceeded: A OneZoneTask succeeded.
   VolumeDeleted: The volume of a server was deleted, for a task that replaces it.
   VolumeExpands: A volume is being expanded.
+  VolumeRightMissing: The operator lacks the right to replace a lost server by itself.
   VolumesInSync: All volumes have the size of the spec.
   ZoneBootstrapped: The zone's database was created.
   ZoneDegraded: Something is missing, or the operator cannot continue.

@@ -17,6 +17,7 @@ from tests.operator.support.settling import settle
 from tests.operator.support.world import World
 
 AFTER = 300
+NO_VOLUME_RIGHT = frozenset({("patch", "PersistentVolume")})
 
 
 class Failover(World):
@@ -120,9 +121,11 @@ async def test_the_leaders_own_count_decides_if_it_has_one():
 async def test_without_the_field_the_status_gives_the_command(can_read_nodes):
     world = await zone_on(after=None)
     world.forbidden = () if can_read_nodes else ("list Node",)
+    world.denied = frozenset() if can_read_nodes else NO_VOLUME_RIGHT
     await lose(world, "zone-1")
     await wait(world, 3600)
     assert not world.tasks()
+    assert world.zone().status.attention.message == complaint(world)
     option = " --keep-volume" if can_read_nodes else ""
     assert complaint(world).endswith(f": kubectl onezone replace zone zone-1 -n front{option}")
     world.ask("by-hand", type="ReplaceServer", server="zone-1", keepVolume=can_read_nodes)
@@ -223,6 +226,25 @@ async def test_a_volume_that_cannot_be_kept_is_not_given_up():
     await wait(world, 600)
     await settle(world)
     assert len(reclaim_volumes(world)) == 1
+
+
+async def test_a_missing_right_is_reported_before_a_node_dies_and_granting_it_heals():
+    world = await zone_on()
+    world.denied = NO_VOLUME_RIGHT
+    await wait(world, 10)
+    assert "rbac.keepVolumes to true" in world.zone().status.attention.message
+    assert world.recorded_events.count(("Warning", "VolumeRightMissing")) == 1
+    assert world.says_in_force()
+    await lose(world, "zone-1")
+    await wait(world, 2 * AFTER)
+    assert not world.tasks()
+    advice = world.zone().status.attention.message
+    assert "rbac.keepVolumes to true" in advice
+    assert advice.endswith("kubectl onezone replace zone zone-1 -n front")
+    world.denied = frozenset()
+    await settle(world)
+    assert len(reclaim_volumes(world)) == 1
+    assert world.zone().status.attention is None
 
 
 async def test_only_the_newest_volumes_of_a_server_are_kept():

@@ -63,7 +63,8 @@ async def test_a_new_zone_is_protected_and_says_what_a_person_must_do(world):
     assert "take-key zone" in world.zone().status.condition("RecoveryKeyTaken").message
     status = world.zone().status
     events = {(it.type, it.reason) for it in notices_of_change(OneZoneStatus(), status)}
-    assert ("Warning", "RecoveryKeyInCluster") in events
+    assert ("Normal", "RecoveryKeyInCluster") in events
+    assert status.attention.message.endswith("kubectl onezone take-key zone zone.key -n front")
     assert notices_of_change(status, status) == ()
     assert "recovery_key" not in world.secret("zone-deposit")
 

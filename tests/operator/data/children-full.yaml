@@ -481,7 +481,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: 1ef2922a705a40d3
+    onezone.dev/desired: e874d52994ef55e4
 spec:
   serviceName: zone-servers
   replicas: 3
@@ -534,6 +534,10 @@ spec:
         image: example.org/oned:1
         imagePullPolicy: IfNotPresent
         command:
+        - sh
+        - -c
+        - '[ -z "$ONED_REBUILD$ONED_FOUNDING" ] || exec "$@"; echo Nothing to prepare.'
+        - sh
         - onedb
         - prepare
         - --config
@@ -685,13 +689,29 @@ spec:
           containerPort: 2636
           protocol: TCP
         startupProbe:
-          httpGet:
-            path: /livez
-            port: admin
-            scheme: HTTP
-          periodSeconds: 2
-          timeoutSeconds: 2
-          failureThreshold: 150
+          exec:
+            command:
+            - python3
+            - -IS
+            - -c
+            - |
+              import os, socket, sys, time
+              port, seconds = map(int, sys.argv[1:])
+              deadline, answer = time.monotonic() + seconds, b""
+              while answer[9:12] != b"200" and time.monotonic() < deadline:
+                  time.sleep(0.1)
+                  try:
+                      with socket.create_connection((os.environ["ONED_POD_IP"], port), 2) as server:
+                          server.sendall(b"GET /readyz HTTP/1.0\r\n\r\n")
+                          answer = server.makefile("rb").readline()
+                  except OSError:
+                      answer = b""
+              sys.exit(0 if answer else "the server does not answer on its admin port")
+            - '2636'
+            - '60'
+          periodSeconds: 1
+          timeoutSeconds: 75
+          failureThreshold: 5
           successThreshold: 1
         livenessProbe:
           httpGet:

@@ -6,3 +6,7 @@
   templates:
     plain: 5a440d2102b3dfff
     full: e5e6b53b3bb10fd1
+- why: A quicker start without failing probes. Running pods are annotated, and keep running.
+  templates:
+    plain: dd6c0140cb306155
+    full: 105ce3a7a929d4f6

@@ -30,6 +30,7 @@ async def test_status_of_a_healthy_zone(run, server):
     assert answer.exit_code == 0, answer.output
     assert "Health:   Healthy: 3 of 3 voters follow the leader" in answer.output
     assert f"Leader:   zone-0, term {server.world.term}" in answer.output
+    assert answer.output.splitlines()[1] == "State:    Ready=True, Reconciled=True, Stalled=False"
     assert "Next:     3 of 3 servers, all healthy" in answer.output
     (leader,) = [line.split() for line in answer.output.splitlines() if line.startswith("zone-0")]
     assert leader[:8] == [

@@ -109,6 +109,7 @@ async def test_an_impaired_server_is_shown_refused_kept_and_released(run, server
     shown = await run("status", "zone", works=False)
     assert shown.exit_code == 0, shown.output
     assert "Fitness:  ServersImpaired: zone-2 has a clock that is 61 s behind" in shown.stdout
+    assert shown.stdout.count("61 s behind") == 1
     data = json.loads((await run("status", "zone", "-o", "json", works=False)).stdout)
     assert [it["fitness"]["state"] for it in data["servers"]] == ["fit", "fit", "impaired"]
     answer = await run("promote", "zone", "2", "--despite", "cpu", *way)

@@ -77,6 +77,9 @@ async def test_status_shows_the_fingerprint_and_what_is_left_to_do(server, world
     (fingerprint,) = fingerprints(world.secret("zone-tls")["ca.crt"])
     assert f"CA:       SHA-256 {fingerprint}" in (await run("status", "zone")).output
     for server.forbidden in (set(), {"Secret"}):
+        table = (await run("status", "zone")).output
+        assert table.splitlines()[1].startswith("To do:    Move the recovery key")
+        assert table.count("take-key") == 1
         shown = json.loads((await run("status", "zone", "-o", "json")).output)
         assert {it["name"] for it in shown["problems"]} >= {"recovery_key", "backups_local"}
 

@@ -85,7 +85,7 @@ async def test_nothing_is_created_until_the_digest_is_approved():
     first, second = world.objects["StatefulSet", ZONE]["spec"]["template"]["spec"]["initContainers"]
     source = json.loads(world.objects["Pod", "zone-0"]["founding"])["source"]
     assert {f"--approve={FOUND['digest']}", f"--to={source}"} <= set(first["command"])
-    assert second["command"][:2] == ["onedb", "prepare"]
+    assert second["command"][-4:-2] == ["onedb", "prepare"]
 
 
 async def test_a_refusal_cannot_be_approved_and_a_new_spec_is_checked_again():

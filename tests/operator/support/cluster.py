@@ -16,6 +16,7 @@ from onezone_operator.errors import Conflict, Forbidden, Invalid, KubeError, Not
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.quantity import amount
 from onezone_operator.resources.metadata import digest
+from onezone_operator.resources.startup import with_former_startup
 from tests.operator.support.nodes import run_scheduler
 
 ZONE = "zone"
@@ -79,6 +80,10 @@ class Cluster:
     """The pods of finished backup Jobs, kept apart from the servers' pods."""
     policies: list[Any] = field(default_factory=list)
     """Admission policies: see ``support.admission``."""
+    recorded_events: list[tuple[str, str]] = field(default_factory=list)
+    """The type and reason of each Event of the operator."""
+    denied: frozenset[tuple[str, str]] = frozenset()
+    """The verbs and kinds for which ``is_allowed`` answers no."""
     cut_before: int | None = None
     cut_after: int | None = None
     is_dead: bool = False
@@ -179,7 +184,9 @@ class Cluster:
         self._admit(kind, name, manifest)
         if (kind, name) in self.objects:
             raise Conflict(name)
-        if kind != "Event":
+        if kind == "Event":
+            self.recorded_events.append((manifest["type"], manifest["reason"]))
+        else:
             self.put(kind, name, _copy(manifest))
         self._end()
         return manifest
@@ -191,6 +198,9 @@ class Cluster:
         self._admit(kind, name, _copy(manifest))
         if (kind, name) in self.objects:
             raise Conflict(name)
+
+    async def is_allowed(self, verb: str, kind: str) -> bool:
+        return (verb, kind) not in self.denied
 
     async def list_warnings(self, namespace: str, *, uid: str) -> list[dict[str, Any]]:
         events = await self.list_objects("Event", namespace, selector="")
@@ -554,6 +564,7 @@ class Cluster:
 
 
 def hash_running_part(template: dict[str, Any]) -> str:
+    template = with_former_startup(template)
     return digest(template | {"spec": template["spec"] | {"topologySpreadConstraints": None}})
 
 

@@ -60,7 +60,7 @@ from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import Credentials
 from onezone_operator.kube.patches import patch_object
-from onezone_operator.kube.revisions import mark_current_pods
+from onezone_operator.kube.revisions import mark_current_pods, prepare_new_startup
 from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
@@ -181,6 +181,11 @@ class Executor:
 
     @_do.register
     async def _apply_objects(self, step: ApplyObjects) -> None:
+        if any(
+            (each["kind"], each["metadata"]["name"]) == ("StatefulSet", self.zone.name)
+            for each in step.manifests
+        ):
+            await prepare_new_startup(self.kube, self.zone, self.observed)
         await apply_objects(self.kube, step.manifests, seen=self.observed.objects)
 
     @_do.register
@@ -247,6 +252,7 @@ class Executor:
         """
         if read_placement(step.manifest):  # Its successor may get other limits.
             await mark_current_pods(self.kube, self.zone, self.observed)
+        await prepare_new_startup(self.kube, self.zone, self.observed)
         await delete_stateful_set(self.kube, self.zone, uid=step.uid, version=step.version)
 
     @_do.register

@@ -55,6 +55,7 @@ from onezone_operator.kube.informer import Gap, describe
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import Observation, observe_kubernetes, read_zone
 from onezone_operator.kube.refusals import observe_refusals
+from onezone_operator.kube.rights import observe_volume_right
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import Metadata, OneZone
 from onezone_operator.models.refusals import MESSAGE_MAX, RefusedStep
@@ -176,6 +177,7 @@ class Reconciler:
             default_image=self.settings.oned_image,
             unwatched=await reads.record(self._describe_gaps, zone.namespace),
         )
+        observed = await observe_volume_right(kube, zone, observed)
         observed = await observe_companions(kube, zone_api, zone, observed, observation.credentials)
         observed = await observe_endpoint(zone_api, zone, observed, observation.credentials)
         return replace(observation, zone=observed)

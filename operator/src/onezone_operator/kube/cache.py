@@ -36,6 +36,9 @@ That is safe: such an object is only ever created, not updated, so a concurrent 
 conflict.
 """
 
+RIGHTS_SECONDS = 60.0
+"""How long it may take to notice that a right was granted or revoked."""
+
 WARNINGS_SECONDS = 5.0
 """How long an object's Events are cached. They are not watched: a cluster has too many."""
 
@@ -83,6 +86,7 @@ class CachedKube:
         self._cluster = cluster
         self._awaited: dict[Key, Callable[[], bool]] = {}
         self._absent: dict[Key, float] = {}
+        self._rights: dict[tuple[str, str], tuple[float, bool]] = {}
         self._warnings: dict[str, tuple[float, list[Manifest]]] = {}
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
@@ -159,6 +163,13 @@ class CachedKube:
     async def try_create(self, manifest: Manifest) -> None:
         """Create an object as a dry run: raise what ``create`` would, and store nothing."""
         await self._api.try_create(manifest)
+
+    async def is_allowed(self, verb: str, kind: str) -> bool:
+        """Return whether the operator may use ``verb`` on a kind, cached for ``RIGHTS_SECONDS``."""
+        known = self._rights.get((verb, kind))
+        if known is None or self._clock() - known[0] > RIGHTS_SECONDS:
+            known = self._rights[verb, kind] = self._clock(), await self._api.is_allowed(verb, kind)
+        return known[1]
 
     async def list_warnings(self, namespace: str, *, uid: str) -> list[Manifest]:
         """Return the Warning Events of the object with this uid, cached for a few seconds."""

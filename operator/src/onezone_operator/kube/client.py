@@ -48,6 +48,7 @@ _ERRORS: dict[int, type[KubeError]] = {
 }
 _MERGE_PATCH = "application/merge-patch+json"
 _APPLY_PATCH = "application/apply-patch+yaml"
+_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 _NAME = re.compile(r"[A-Za-z0-9][-A-Za-z0-9.:_]*")
 _LIST_LIMIT = 500
 """One zone never has this many objects, so more of them mean a wrong selector."""
@@ -241,6 +242,14 @@ class KubeClient:
         """Create an object as a dry run: raise what ``create`` would, and store nothing."""
         path = KINDS[manifest["kind"]].path(manifest["metadata"]["namespace"])
         await self._call("POST", path, body=manifest, query=[("dryRun", "All")])
+
+    async def is_allowed(self, verb: str, kind: str) -> bool:
+        """Ask whether this login may use ``verb`` on all objects of a kind. Anybody may ask."""
+        resource = KINDS[kind]
+        group = resource.api_version.rpartition("/")[0]
+        asked = {"verb": verb, "group": group, "resource": resource.plural}
+        answer = await self._call("POST", _REVIEWS, body={"spec": {"resourceAttributes": asked}})
+        return bool(answer["status"]["allowed"])
 
     async def list_warnings(self, namespace: str, *, uid: str) -> list[Manifest]:
         """List the Warning Events of the object with this uid."""

@@ -86,6 +86,10 @@ class KubeApi(Protocol):
         """Create an object as a dry run: raise what ``create`` would, and store nothing."""
         ...
 
+    async def is_allowed(self, verb: str, kind: str) -> bool:
+        """Ask whether this login may use ``verb`` on all objects of a kind."""
+        ...
+
     async def list_warnings(self, namespace: str, *, uid: str) -> list[Manifest]:
         """List the Warning Events of the object with this uid."""
         ...

@@ -1,12 +1,14 @@
-"""Avoids restarting pods when only the placement *limits* of their template change.
+"""Avoids restarting pods when only the placement *limits* or the startup of their template change.
 
 The limits are the topology spread constraints that the operator adds. Any change gives a
 StatefulSet a new revision, but limits matter only to a pod without a node. So before they change,
-the current pods are annotated with a hash of the rest of the template.
+the current pods are annotated with a hash of the rest of the template. The same goes for the fields
+of ``resources.startup``, which an upgrade of the operator changes.
 """
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import replace
 
 from onezone_operator import naming
@@ -16,6 +18,7 @@ from onezone_operator.models.observed import Manifest, ObservedPod, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import digest
 from onezone_operator.resources.pod_settings import build_spread
+from onezone_operator.resources.startup import with_former_startup
 
 
 async def mark_current_pods(kube: KubeApi, zone: OneZone, observed: ObservedZone) -> None:
@@ -38,6 +41,36 @@ async def mark_current_pods(kube: KubeApi, zone: OneZone, observed: ObservedZone
             raise FactsChanged(f"pod {pod.name} was replaced meanwhile") from error
 
 
+async def prepare_new_startup(kube: KubeApi, zone: OneZone, observed: ObservedZone) -> None:
+    """Let the pods outlast the next apply of the StatefulSet, if that has the startup of 0.6.
+
+    Annotates the up-to-date pods. A StatefulSet that was just restored also loses its startup
+    probe: the operator does not manage that field yet, so the apply would give it two handlers.
+
+    Raises:
+        FactsChanged: as ``mark_current_pods``, or the probe was removed.
+    """
+    live = observed.objects.get(("StatefulSet", zone.name))
+    if live is None or (template := live["spec"]["template"]) != with_former_startup(template):
+        return
+    await mark_current_pods(kube, zone, observed)
+    if live["metadata"].get("ownerReferences"):
+        return
+    containers = [
+        {field: value for field, value in container.items() if field != "startupProbe"}
+        for container in template["spec"]["containers"]
+    ]
+    change = {
+        "metadata": {"resourceVersion": live["metadata"]["resourceVersion"]},
+        "spec": {"template": {"spec": {"containers": containers}}},
+    }
+    with contextlib.suppress(Conflict, NotFound):
+        await kube.patch(
+            "StatefulSet", zone.namespace, zone.name, change, manager=naming.FIELD_MANAGER
+        )
+    raise FactsChanged("the restored StatefulSet had the startup probe of an earlier release")
+
+
 def carry_revisions(zone: OneZone, observed: ObservedZone) -> ObservedZone:
     """Return ``observed`` with the latest revision set on the pods that need no restart.
 
@@ -57,9 +90,10 @@ def carry_revisions(zone: OneZone, observed: ObservedZone) -> ObservedZone:
 
 
 def _hash_template(zone: OneZone, stateful_set: Manifest) -> str:
-    """Return a hash of the StatefulSet's pod template, without the limits that the operator
-    adds.
+    """Return a hash of the StatefulSet's pod template that ignores its limits and its startup.
+
+    It equals the hash that 0.6 wrote on pods.
     """
-    template = stateful_set["spec"]["template"]
+    template = with_former_startup(stateful_set["spec"]["template"])
     spec = {**template["spec"], "topologySpreadConstraints": [], **build_spread(zone)}
     return digest({**template, "spec": spec})

@@ -98,7 +98,8 @@ ONEZONE = Definition(
         ("Leader", "string", ".status.leader", 0),
         ("Term", "integer", ".status.term", 0),
         ("Health", "string", ".status.diagnosis.health", 0),
-        ("Status", "string", ".status.plan.message", 0),
+        # The API server shows the first of the two that exists.
+        ("Status", "string", ".status['attention','plan'].message", 0),
         ("Age", "date", ".metadata.creationTimestamp", 0),
         ("Desired", "integer", ".spec.replicas", 1),
         ("Endpoint", "string", ".status.endpoint", 1),

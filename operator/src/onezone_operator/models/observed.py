@@ -415,6 +415,7 @@ class ObservedZone:
         backups: the zone's backups and those that it or a task restores from, oldest first.
         jobs: the Jobs of the zone's backups and of its import.
         lacks_backup_volume: a backup is unfinished, and the profile's PVC does not exist.
+        lacks_volume_right: the operator may not keep PersistentVolumes; see ``kube.rights``.
         import_problem: why a pending import cannot use its Secrets.
         missing_reference: which Secret or ConfigMap of the spec does not exist.
         token: a hash of the token in spec.federation.tokenSecretRef, even if that is missing.
@@ -474,6 +475,7 @@ class ObservedZone:
     diagnoses: dict[str | None, tuple[object, Any]] = field(
         default_factory=dict, kw_only=True, compare=False, repr=False
     )
+    lacks_volume_right: bool = field(default=False, kw_only=True)
 
     @property
     def ready_servers(self) -> frozenset[str]:

@@ -97,6 +97,15 @@ class PlanStatus(Model):
     """What the operator waits for, in one word; absent when it does not wait."""
 
 
+class AttentionStatus(Model):
+    """Something that a person must do."""
+
+    reason: str
+    """What it is about, in one word."""
+    message: str
+    """What to do."""
+
+
 class CertificateStatus(Model):
     """A certificate of the zone."""
 
@@ -195,6 +204,11 @@ class OneZoneStatus(Model):
     """The zone's standing problems, the most severe first; fifty at most."""
     plan: PlanStatus = Field(default_factory=PlanStatus)
     """What the operator does next."""
+    attention: AttentionStatus | None = None
+    """The most urgent thing that a person must do; absent if there is none."""
+    planned_change: bool | None = None
+    """True while the zone lacks servers only because the operator creates, scales or restarts it.
+    Events about its readiness are then not Warnings."""
     history: Annotated[list[PastStep], Field(json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )
@@ -232,3 +246,8 @@ class OneZoneStatus(Model):
     def condition(self, kind: str) -> Condition | None:
         """The condition of one type, None before it was first written."""
         return next((each for each in self.conditions if each.type == kind), None)
+
+    def holds(self, kind: str) -> bool:
+        """Whether the condition of this type is True."""
+        condition = self.condition(kind)
+        return condition is not None and condition.status == "True"

@@ -7,7 +7,7 @@ A *fixture* is a Kubernetes resource, such as a OneHost, that declares one objec
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime
 from typing import Any
 
@@ -19,6 +19,8 @@ from onezone_operator.plugin.fixtures import Fixtures, FixturesView
 from onezone_operator.reconcile import Health, Step, build_status, diagnose, plan, refusals
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
+from onezone_operator.reconcile.profile import IN_CLUSTER
+from onezone_operator.reconcile.reporting.attention import CANNOT_HEAL, list_attention
 from onezone_operator.reconcile.reporting.fitness import explain_fitness
 from onezone_operator.reconcile.reporting.problems import list_problems
 from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
@@ -28,6 +30,21 @@ from onezone_operator.reconcile.steps import Nothing, Wait
 
 EXIT_UNHEALTHY = 1
 _COLUMNS = ("SERVER", "ROLE", "VOTE", "TERM", "LAG", "DATABASE", "READY", "NODE", "NOTE")
+_MAIN_CONDITIONS = ("Ready", "Reconciled", "Stalled")
+_NEXT_LINE = f"\n{'':<10}"
+
+_OPERATORS_WAITS = frozenset({NOT_ALLOWED, "NodeLost", *refusals.REASONS})
+"""Only the operator knows its allowlist, its rights, and what Kubernetes has refused."""
+
+_FINDINGS = {
+    "kept": " is kept as the leader ",
+    "no_successor": "No fit server could ",
+    "stays": " is impaired, and stays",
+    "transfers_off": "Automatic transfers ",
+    "unknown": " reports no fitness.",
+    "unreachable": " is unreachable.",
+}
+"""By problem, the words of the line in the condition AllServersFit that says the same."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +95,8 @@ class ZoneView:
         refused: what Kubernetes refuses, according to the operator.
         fingerprint: the SHA-256 of the CA that clients must trust; None without HTTPS.
         profile: the profile in force, and the fields that the manifest turns off.
+        attention: what a person must do, the most urgent first, each with a reason and a message.
+        conditions: the type and status of Ready, Reconciled and Stalled.
     """
 
     namespace: str
@@ -105,18 +124,21 @@ class ZoneView:
     refused: str = ""
     fingerprint: str | None = None
     profile: str | None = None
+    attention: tuple[dict[str, str], ...] = ()
+    conditions: tuple[dict[str, str], ...] = ()
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
     """Build a zone's displayed state, computing its plan and status as the operator would."""
     zone = facts.zone
-    observed = facts.observed
+    cannot_heal = zone.status.attention is not None and zone.status.attention.reason == CANNOT_HEAL
+    observed = replace(facts.observed, lacks_volume_right=cannot_heal)
     step: Step = Nothing("NotPlanned", "You may not read all that the plan needs")
     if not facts.unread:
         step = plan(zone, observed, now)
     status = build_status(zone, observed, step, now)
-    # Only the operator knows its allowlist, and what Kubernetes has refused.
-    by_operator = facts.unread or zone.status.plan.waiting_for in {NOT_ALLOWED, *refusals.REASONS}
+    by_operator = facts.unread or zone.status.plan.waiting_for in _OPERATORS_WAITS
+    standing = zone.status if by_operator or zone.status.holds("Stalled") else status
     shown = zone.status.plan if by_operator else status.plan
     leader = observed.reports.get(status.leader or "")
     diagnosis = diagnose(observed, zone_uuid=status.zone_uuid)
@@ -172,6 +194,12 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         spread=spread.message if spread and spread.status == "False" else None,
         fingerprint=_fingerprint(zone, observed),
         profile=_profile(zone),
+        attention=tuple(entry.model_dump() for entry in list_attention(zone, observed, standing)),
+        conditions=tuple(
+            {"type": kind, "status": condition.status}
+            for kind in _MAIN_CONDITIONS
+            if (condition := (status if kind == "Ready" else standing).condition(kind))
+        ),
         fixtures=fixtures.build_view(facts.fixtures),
         problems=tuple(
             problem.model_dump() for problem in list_problems(zone, observed, diagnosis, now)
@@ -271,7 +299,8 @@ def render_zones(views: Sequence[ZoneView]) -> str:
             view.ready_servers,
             _text(view.leader),
             _text(view.term),
-            view.next + _stalled(view.fixtures),
+            (view.attention[0]["message"] if view.attention else view.next)
+            + _stalled(view.fixtures),
         )
         for view in views
     ]
@@ -288,13 +317,17 @@ def render_table(view: ZoneView) -> str:
     leader = "none confirmed" if view.leader is None else f"{view.leader}, term {view.term}"
     waiting = f"{view.waiting_for}: " if view.waiting_for else ""
     source = "" if view.planned_by == "plugin" else " (from the operator's last status)"
+    to_do = _NEXT_LINE.join(entry["message"] for entry in view.attention)
+    states = ", ".join(map("{type}={status}".format_map, view.conditions))
     head = [
         ("Zone", f"{view.namespace}/{view.name}"),
+        *([("To do", to_do)] if to_do else []),
+        ("State", states),
         ("Health", f"{view.health}: {view.diagnosis}"),
         ("Leader", leader),
         ("Servers", f"{view.ready_servers} ready, {view.desired} desired"),
         ("Endpoint", _text(view.endpoint)),
-        ("Next", f"{waiting}{view.next}{source}"),
+        ("Next", f"{waiting}{'see above' if view.next in to_do else view.next}{source}"),
     ]
     if view.fingerprint is not None:
         head.insert(-1, ("CA", f"SHA-256 {view.fingerprint}"))
@@ -309,15 +342,13 @@ def render_table(view: ZoneView) -> str:
     if view.fixtures is not None:
         head.append(("Fixtures", view.fixtures.summary))
     if view.fitness is not None:
-        findings = f"\n{'':<10}".join(view.findings)
-        head.append(("Fitness", f"{view.fitness}: {findings}"))
+        head.append(("Fitness", _render_fitness(view)))
     if view.refused:
         head.append(("Refused", view.refused))
     if view.spread is not None:
         head.append(("Spread", view.spread))
-    if view.problems:
-        entries = map("{severity}: {text} [{name}]. {remedy}".format_map, view.problems)
-        head.append(("Problems", f"\n{'':<10}".join(entries)))
+    if problems := _render_problems(view):
+        head.append(("Problems", problems))
     rows = [
         (
             server.name,
@@ -337,6 +368,29 @@ def render_table(view: ZoneView) -> str:
     if view.fixtures is not None and view.fixtures.pending:
         lines += ["", _table(fixtures.rows(view.fixtures, view.namespace))]
     return "\n".join(lines)
+
+
+def _render_fitness(view: ZoneView) -> str:
+    """Format the servers' fitness, without the lines that are listed as problems."""
+    listed = [
+        _FINDINGS[problem["name"]] for problem in view.problems if problem["name"] in _FINDINGS
+    ]
+    lines = [line for line in view.findings if not any(words in line for words in listed)]
+    return f"{view.fitness}: {_NEXT_LINE.join(lines) or 'see below'}"
+
+
+def _render_problems(view: ZoneView) -> str:
+    """Format the problems, except the impairments and the recovery key, which are shown above."""
+    shown = {
+        (server.name, impairment.name)
+        for server in view.servers
+        if server.fitness is not None and view.fitness is not None
+        for impairment in server.fitness.impairments
+    }
+    if any(entry["reason"] == IN_CLUSTER for entry in view.attention):
+        shown.add(("", "recovery_key"))
+    rest = (entry for entry in view.problems if (entry["server"], entry["name"]) not in shown)
+    return _NEXT_LINE.join(map("{severity}: {text} [{name}]. {remedy}".format_map, rest))
 
 
 def render_forecast(steps: Sequence[Step]) -> str:

@@ -26,6 +26,9 @@ from onezone_operator.resources.metadata import build_metadata
 RETRY_AFTER = timedelta(minutes=5)
 """The pause before a failed replacement is requested again."""
 
+GRANT_VOLUME_RIGHT = "set the chart's rbac.keepVolumes to true"
+"""The advice for an operator that may not patch PersistentVolumes."""
+
 _TASK_TTL_SECONDS = 30 * 86_400
 
 _AWAITS_SERVERS = frozenset({"ServerNotReady", "ServerNotStarting", "CatchUp", "RolloutWaiting"})
@@ -74,9 +77,9 @@ def explain_lost_node(zone: OneZone, observed: ObservedZone, step: Step, now: da
         delay = _find_delay(zone, observed, diagnosis, member, now)
         sentences.append(f"Its replacement waits {delay or 'for its turn'}")
     command = f"kubectl onezone replace {zone.name} {member.name} -n {zone.namespace}"
-    if observed.nodes:
+    if not observed.lacks_volume_right:
         sentences.append(f"If the node is gone for good: {command} --keep-volume")
-    else:  # The operator has no rights outside its namespaces.
+    else:
         sentences.append(f"If the node is gone for good, and the volume may go too: {command}")
     return Wait("NodeLost", ". ".join(sentences), is_trouble=True)
 
@@ -90,6 +93,8 @@ def _find_delay(
     """
     limit = zone.spec.replace_unreachable_after_seconds
     assert limit is not None
+    if observed.lacks_volume_right:
+        return f"for the right to keep its volume: {GRANT_VOLUME_RIGHT}"
     if not Topology(zone, observed).has_node_for(member.name):
         return "for a node that can take it without holding a majority"
     if unreachable_seconds(zone, observed, diagnosis, member, now) < limit:

@@ -17,7 +17,8 @@ from onezone_operator.reconcile.sealing_steps import CreateRecoveryKey
 from onezone_operator.reconcile.verdict import Verdict
 
 CONDITION = "RecoveryKeyTaken"
-_REASONS = {"InCluster": "RecoveryKeyInCluster", "Missing": "SealingKeyMissing"}
+IN_CLUSTER = "RecoveryKeyInCluster"
+_REASONS = {"InCluster": IN_CLUSTER, "Missing": "SealingKeyMissing"}
 UNSAFE = frozenset(_REASONS.values())
 """The reasons for which the condition is False."""
 

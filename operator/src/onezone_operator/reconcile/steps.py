@@ -10,7 +10,7 @@ it, and a function in ``forecast`` that simulates it.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import ClassVar, Literal
 
@@ -390,6 +390,8 @@ class RepairRoute(Step):
     node: str | None
     pod_uid: str
     term: int
+    is_routine: bool = field(default=False, compare=False, repr=False)
+    """The leader of a planned change is new, and has had no time to write the route itself."""
 
     @property
     def sentence(self) -> str:
@@ -397,7 +399,7 @@ class RepairRoute(Step):
 
     @property
     def notice(self) -> Notice:
-        return Notice("Warning", "RouteRepaired", self.sentence)
+        return Notice("Normal" if self.is_routine else "Warning", "RouteRepaired", self.sentence)
 
 
 @dataclass(frozen=True, slots=True)

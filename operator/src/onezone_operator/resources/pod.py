@@ -34,6 +34,7 @@ from onezone_operator.resources.pod_settings import adapt_pod, build_affinity, b
 from onezone_operator.resources.sealing import build_recovery_access, build_sealing_access
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.standby import build_standby_access
+from onezone_operator.resources.startup import build_preparation_command, build_startup_probe
 from onezone_operator.resources.storages import Access, build_access_to
 from onezone_operator.resources.tls import api_secret_name
 
@@ -115,8 +116,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *([events] if zone.spec.has_events else []),
             *([onegate] if zone.spec.one_gate else []),
         ],
-        # Five minutes to start: a server may have a long log to apply first.
-        "startupProbe": _probe("/livez", period=2, timeout=2, failures=150),
+        "startupProbe": build_startup_probe(),
         "livenessProbe": _probe("/livez", period=10, timeout=5, failures=3),
         "readinessProbe": _probe("/readyz", period=2, timeout=2, failures=2),
         "resources": build_resources(zone),
@@ -155,7 +155,7 @@ def _preparation(zone: OneZone, access: Access) -> dict[str, Any]:
         "name": naming.PREPARATION,
         "image": zone.spec.image,
         "imagePullPolicy": zone.spec.image_pull_policy,
-        "command": ["onedb", "prepare", "--config", f"/etc/one/{naming.CONFIG_KEY}"],
+        "command": build_preparation_command(),
         "env": [*_environment(zone), forced_bootstrap, *access.environment],
         "resources": build_resources(zone),
         "securityContext": build_confinement(),

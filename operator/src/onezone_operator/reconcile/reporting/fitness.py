@@ -12,6 +12,7 @@ from dataclasses import replace
 from onezone_operator.models.observed import Fitness, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis
+from onezone_operator.reconcile.reporting.remedies import choose_remedy
 from onezone_operator.reconcile.servers.fitness import read_fitness
 from onezone_operator.reconcile.verdict import Verdict
 
@@ -63,7 +64,7 @@ def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
     leader = diagnosis.leader
     if not servers:
         return Verdict("Unknown", "FitnessUnknown", "No server reports its fitness")
-    lines = [line for name, fitness in servers.items() for line in _lines(name, fitness)]
+    lines = [line for name, fitness in servers.items() for line in _lines(zone, name, fitness)]
     impaired = [name for name, fitness in servers.items() if fitness.impairing]
     successors = {voter.name for voter in diagnosis.voters} - {leader.name} if leader else set()
     if (
@@ -89,10 +90,11 @@ def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
     return Verdict("True", reason, "\n".join(["Every server is fit to lead.", *lines]))
 
 
-def _lines(name: str, fitness: Fitness) -> list[str]:
+def _lines(zone: OneZone, name: str, fitness: Fitness) -> list[str]:
     """Return one server's message lines: its impairments, missing report, or pinned leadership."""
     lines = [
-        f"{name} {impairment.detail} ({impairment.name}). {impairment.remedy}"
+        f"{name} {impairment.detail} ({impairment.name}). "
+        + choose_remedy(zone, name, impairment.name, impairment.remedy)
         for impairment in fitness.impairments
     ]
     if fitness.state == "unreachable":

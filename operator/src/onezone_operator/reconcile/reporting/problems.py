@@ -14,6 +14,7 @@ from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.profile import list_profile_problems
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.reporting.fitness import without_figures
+from onezone_operator.reconcile.reporting.remedies import choose_remedy
 from onezone_operator.reconcile.servers.fitness import read_fitness
 
 _RANKS = {"critical": 0, "degraded": 1}
@@ -49,6 +50,7 @@ def list_problems(
         problems = list(witness.problems)
     else:
         problems = list(_derive_from_fitness(observed, diagnosis))
+    problems = [_with_own_remedy(zone, problem) for problem in problems]
     names = {problem.name for problem in problems}
     if diagnosis.leader is None and not names & _OUTAGES:
         lacks_quorum = diagnosis.health in {Health.NO_QUORUM, Health.UNKNOWN}
@@ -75,6 +77,12 @@ def list_problems(
     return sorted(
         problems, key=lambda problem: (_RANKS.get(problem.severity, len(_RANKS)), _essence(problem))
     )
+
+
+def _with_own_remedy(zone: OneZone, problem: ProblemStatus) -> ProblemStatus:
+    """Return a server's problem with the advice for Kubernetes."""
+    remedy = choose_remedy(zone, problem.server, problem.name, problem.remedy)
+    return problem.model_copy(update={"remedy": remedy})
 
 
 def _choose_witness(

@@ -32,7 +32,9 @@ from onezone_operator.reconcile.profile import build_profile_status
 from onezone_operator.reconcile.protection import build_credentials_status
 from onezone_operator.reconcile.protocols import choose_stage
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, Health, diagnose
+from onezone_operator.reconcile.reporting.attention import choose_attention, describe_stall
 from onezone_operator.reconcile.reporting.conditions import judge
+from onezone_operator.reconcile.reporting.planned_change import is_planned_change
 from onezone_operator.reconcile.reporting.problems import build_problems_status
 from onezone_operator.reconcile.servers.federation import build_federation_status, used_token
 from onezone_operator.reconcile.servers.level import build_level_status
@@ -66,7 +68,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
     planned = PlanStatus(step=type(step).__name__, message=step.sentence, waiting_for=step.awaited)
     tls = choose_stage(zone, observed, now).status
     staged = zone.model_copy(update={"status": zone.status.model_copy(update={"tls": tls})})
-    return OneZoneStatus(
+    status = OneZoneStatus(
         observed_generation=zone.metadata.generation,
         zone_uuid=zone_uuid(zone, observed),
         bootstrapped=is_bootstrapped(zone, observed),
@@ -97,6 +99,11 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         certificates=certificate_ends(observed),
         conditions=as_conditions(verdicts, zone.status.conditions, zone.metadata.generation, now),
     )
+    derived = {
+        "attention": choose_attention(zone, observed, status),
+        "planned_change": is_planned_change(zone.status, status, observed, step, now) or None,
+    }
+    return status.model_copy(update=derived)
 
 
 def build_unreadable_status(live: Manifest, message: str, now: datetime) -> Manifest | None:
@@ -124,7 +131,7 @@ def build_unobserved_status(live: Manifest, message: str, now: datetime) -> Mani
 
 
 def _build_patch(live: Manifest, verdicts: dict[str, Verdict], now: datetime) -> Manifest | None:
-    """Return a status patch that sets these conditions and keeps the others; None if unchanged."""
+    """Return a stalled zone's status patch, which keeps other conditions; None if unchanged."""
     generation = live["metadata"]["generation"]
     status = live.get("status") or {}
     known = {condition["type"]: condition for condition in status.get("conditions") or []}
@@ -133,7 +140,12 @@ def _build_patch(live: Manifest, verdicts: dict[str, Verdict], now: datetime) ->
     if after == before:
         return None
     known |= {condition.type: condition.model_dump(by_alias=True) for condition in after}
-    return {"observedGeneration": generation, "conditions": list(known.values())}
+    stall = describe_stall(_UNREADABLE, verdicts["Stalled"].message)
+    return {
+        "observedGeneration": generation,
+        "attention": stall.model_dump(),
+        "conditions": list(known.values()),
+    }
 
 
 def _history(before: OneZoneStatus, planned: PlanStatus, now: datetime) -> list[PastStep]:

@@ -72,6 +72,7 @@ def plan_route(
         return None
     if now - datetime.fromisoformat(known.last_transition_time) < GRACE:
         return None
-    repair = RepairRoute(leader.name, pod.address, pod.node, pod.uid, leader.term)
+    is_routine = bool(zone.status.planned_change) and known.status == "Unknown"
+    repair = RepairRoute(leader.name, pod.address, pod.node, pod.uid, leader.term, is_routine)
     is_later = observed.route is not None and (observed.route.term or 0) > leader.term
     return ResetRoute(repair) if is_later else repair
