@@ -1,7 +1,8 @@
-"""Builds the page with the order of the operator's steps, from the table that the operator runs."""
+"""Builds the pages on the operator's steps and a zone's objects, from the operator's tables."""
 
 from __future__ import annotations
 
+from onezone_operator.models.inventory import DERIVED, IRREPLACEABLE
 from onezone_operator.reconcile.order import ORDER
 
 _INTRODUCTION = """# The order of the operator's steps
@@ -23,3 +24,21 @@ def build_order() -> str:
             lines.append(f"| {row.purpose} | {needs} | {row.wait.value} | {row.refusal.value} |")
         lines.append("")
     return "\n".join(lines)
+
+
+def build_objects() -> str:
+    """Return the page that lists a zone's irreplaceable and derived objects."""
+    lines = [
+        "# A zone's objects\n",
+        "The names are those of a OneZone called `zone`. Each server has a pod and a PVC.\n",
+        "## Irreplaceable\n",
+        "These are created once. If one is deleted, [it has to be brought back]"
+        "(../how-to/lost-objects.md).\n",
+        "| Kind | Name | Holds |\n|---|---|---|",
+        *(f"| {each.kind} | `{each.name('zone')}` | {each.holds} |" for each in IRREPLACEABLE),
+        "\n## Derived\n",
+        "The operator recreates those that the spec needs, and reverts changes to them.\n",
+        "| Name | Kinds |\n|---|---|",
+        *(f"| `{each.name('zone')}` | {', '.join(each.kinds)} |" for each in DERIVED),
+    ]
+    return "\n".join(lines) + "\n"

@@ -363,6 +363,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "impairments.md": impairments.build_impairments,
     "labels.md": labels.build_labels,
     "conditions.md": conditions.build_conditions,
+    "zone-objects.md": operator_steps.build_objects,
     "operator-steps.md": operator_steps.build_order,
     "helm-values.md": values.build_values,
     "life-cycle.md": life_cycle.build_life_cycle,

@@ -123,6 +123,9 @@ reasons:
   BackupMissing:
     means: The OneZoneBackup in `spec.bootstrap.restore` does not exist, or has not succeeded.
     do: 'Check the name: `kubectl get onezonebackups`.'
+  BackupsLost:
+    means: The profile's PVC for backups is gone. No backup is taken.
+    do: "[Bring it back, or give up its backups](../how-to/lost-objects.md#the-pvc-of-backups)."
   BadSchedule:
     means: '`spec.backup.schedule` or its time zone is not valid.'
     do: Correct it.
@@ -157,8 +160,11 @@ reasons:
     means: The volumes or Secrets come from another namespace or OneZone, so the servers are fenced.
     do: '[Open the copy](../how-to/velero-and-volume-snapshots.md#inspect-a-copy), or delete it.'
   CredentialsMissing:
-    means: The Secret in `spec.credentialsSecretRef` does not exist.
-    do: 'Create it with the key `one_auth`: `oneadmin:PASSWORD`.'
+    means: A key that the zone has had is gone, or the Secret in `spec.credentialsSecretRef` does not exist.
+    do: '[Bring the key back](../how-to/lost-objects.md#keys). For a new zone, create that Secret with the key `one_auth`: `oneadmin:PASSWORD`.'
+  DataLost:
+    means: So many volumes are empty that the zone cannot get a quorum.
+    do: "[Recover or restore it](../how-to/lost-objects.md#volumes)."
   Deleted:
     means: The OneZone is being deleted.
     do: Nothing.
@@ -225,6 +231,12 @@ reasons:
   InvalidConfig:
     means: '`spec.config`, or a Secret that it refers to, is invalid. The servers keep their oned.conf.'
     do: Correct the attribute or the Secret that the message names.
+  KeysSpreading:
+    means: Some servers cannot use a key, usually because their pods have not got its Secret yet.
+    do: "Wait two minutes."
+  KeysUnusable:
+    means: No server can use one of the keys, or the two Secrets with `one_key` differ.
+    do: "[Correct the Secret](../how-to/lost-objects.md#keys)."
   KindsMissing:
     means: A CRD is not installed, or the operator's role lacks a fixture kind. The zone is managed, but resources of these kinds are not.
     do: '[Apply the CRDs, or correct the role](../runbooks/OneZoneOperatorWatchFailing.md).'
@@ -243,6 +255,12 @@ reasons:
   LevelTooLow:
     means: A change of `spec.tls` needs a higher zone level.
     do: '[Upgrade all servers, and release `holdLevel`](../how-to/upgrade.md).'
+  LoginRefused:
+    means: The zone refuses oneadmin's password in the Secret.
+    do: "Correct the Secret, or [reset the password](../how-to/users-and-quotas.md#get-back-in-as-oneadmin)."
+  LoginUnconfirmed:
+    means: The leader has not answered the operator's login.
+    do: "If it lasts, check that the operator can reach port 2633 of the pods."
   MaintenanceWindow:
     means: An update waits for the next maintenance window.
     do: Nothing.
@@ -315,6 +333,15 @@ reasons:
   PortClosed:
     means: The zone is in a federation, but its Service and policies lack the federation's port.
     do: Set `spec.federation`, also in a standby.
+  VolumeDeleted:
+    means: A server's PVC is deleted. The operator replaces that server when the others are healthy.
+    do: "Delete no pod."
+  VolumeNotReplaceable:
+    means: A server's PVC is deleted, and only its pod keeps the data.
+    do: "Delete no pod, and [follow the message](../how-to/lost-objects.md#volumes)."
+  VolumesLost:
+    means: PVCs of a stopped zone are gone.
+    do: "[Bring them back, or wake the zone](../how-to/lost-objects.md#volumes)."
   ZoneInactive:
     means: A standby or an inactive copy contacts no other zone of its federation.
     do: Nothing, or see the condition `Activated`.
@@ -519,6 +546,7 @@ reasons:
 events:
   AllServersReady: All servers are ready.
   AuthorityChanges: The CA is being rotated.
+  AuthorityReplaced: A zone that had a database got a new CA, which its clients must trust.
   BackupFailed: A backup failed three times.
   BackupTaken: A backup was stored.
   BackupTriedAgain: A backup failed and is retried with another server.
@@ -541,6 +569,7 @@ events:
   SealingKeyMissing: The Secret with the profile's sealing key is gone.
   ProtectionStarted: The zone has begun to hash and encrypt its credentials.
   LevelHoldChanged: The zone's level is held, or released.
+  SecretRestored: A Secret with keys was deleted, and the operator has restored it.
   StandbyPromoted: A standby has taken over its primary's hosts.
   PlacementChanged: The limits on servers in one failure domain have changed, or a server is about to move.
   PodReplaced: A pod was replaced, for an update or a repair.

@@ -69,6 +69,8 @@ _MOVED = {
     "reconcile.schedule": "reconcile.backup.schedule",
     "reconcile.seed": "reconcile.bootstrap.seed",
     "reconcile.seed:initial_replicas": "reconcile.servers.membership:initial_replicas",
+    "reconcile.servers.membership:lacks_pods": "compat:lacks_pods",
+    "reconcile.servers.volumes:releases_volumes": "compat:releases_volumes",
     "reconcile.sources": "reconcile.bootstrap.restore_sources",
     "reconcile.status": "reconcile.reporting.status",
     "reconcile.steps:awaited": "compat:awaited",
@@ -181,3 +183,16 @@ def notice_of_step(step: Any) -> Any:
 def is_change(step: Any) -> bool:
     """Return True for every reconciliation step except ``Rest``, which changes nothing."""
     return not isinstance(step, resolve_name("onezone_operator.reconcile.steps:Rest"))
+
+
+def lacks_pods(zone: Any, diagnosis: Any, replicas: int) -> bool:
+    """Return True if a StatefulSet with ``replicas`` pods has none for some voter."""
+    membership = resolve_name("onezone_operator.reconcile.servers.membership:")
+    if not diagnosis.members:
+        return bool(replicas < membership.known_size(zone, diagnosis))
+    return any(ordinal >= replicas for ordinal in membership.own_members(zone, diagnosis.voters))
+
+
+def releases_volumes(zone: Any, observed: Any, diagnosis: Any) -> bool:  # noqa: ARG001
+    """Return False: the StatefulSet no longer owns volumes that it would have to release."""
+    return False

@@ -21,7 +21,6 @@ import functools
 import logging
 import os
 import pickle
-import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -372,23 +371,11 @@ def _all_at_once(monkeypatch):
     )
 
 
-def _volumes_go_along(monkeypatch):
-    monkeypatch.setattr(volumes, "any", lambda _: False, raising=False)
-    # The package's name ``plan`` is the function.
-    module = sys.modules["onezone_operator.reconcile.plan"]
-    monkeypatch.setattr(module, "releases_volumes", lambda *_: False)
-
-
 @pytest.mark.parametrize(
     ("name", "mistake", "noticed"),
     [
         ("grow the volumes", _leader_first, "the leader's volume grows before"),
         ("grow the volumes", _all_at_once, "grows beside another"),
-        (
-            "grow the volumes that go with their StatefulSet",
-            _volumes_go_along,
-            "volumes go with the StatefulSet",
-        ),
     ],
 )
 async def test_volumes_that_grow_in_a_wrong_way_are_noticed(monkeypatch, name, mistake, noticed):

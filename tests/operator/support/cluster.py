@@ -395,9 +395,11 @@ class Cluster:
                     continue
                 self._make_claim(claim, live["spec"]["volumeClaimTemplates"][0])
                 self.disks[name] = Disk()
-            owner = {"kind": "StatefulSet", "uid": live["metadata"]["uid"]}
-            owners = [owner] if policy.get("whenDeleted") == "Delete" else []
-            self._claim(name)["metadata"]["ownerReferences"] = owners
+            metadata = self._claim(name)["metadata"]
+            owners = [it for it in metadata.get("ownerReferences", ()) if it["kind"] == naming.KIND]
+            if policy.get("whenDeleted") == "Delete":
+                owners.append({"kind": "StatefulSet", "uid": live["metadata"]["uid"]})
+            metadata["ownerReferences"] = owners
             # Wait for a terminating PVC of an earlier pod.
             if ("Pod", name) not in self.objects and "condemned" not in self._claim(name):
                 if self.admits(live, "Pod", name, live["spec"]["template"]):
@@ -505,6 +507,21 @@ class Cluster:
         self.objects.pop(("PersistentVolumeClaim", f"{naming.DATA_VOLUME}-{name}"), None)
         self.objects.pop(("Pod", name), None)
         self.disks.pop(name, None)
+
+    def delete_by_hand(self, kind: str, name: str) -> None:
+        """Do what ``kubectl delete`` does, with the garbage collector."""
+        if kind == "PersistentVolumeClaim":
+            self._condemn(name)
+        elif kind == "Pod":
+            self._terminate(name)
+        else:
+            uid = self.objects.pop((kind, name))["metadata"]["uid"]
+            for key, live in list(self.objects.items()):
+                is_owned = any(
+                    it["uid"] == uid for it in live["metadata"].get("ownerReferences", ())
+                )
+                if is_owned or ((kind, name) == ("StatefulSet", ZONE) and key[0] == "Pod"):
+                    self.delete_by_hand(*key)
 
     def kill_pod(self, name: str) -> None:
         self.objects.pop(("Pod", name), None)

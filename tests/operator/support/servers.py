@@ -335,7 +335,11 @@ class Servers(Cluster):
 
     async def read_endpoint(self, address: ApiAddress, session: str) -> str:
         self._begin("read the zone's endpoint")
-        self._check_call(address, session)
+        if session != self.session:
+            raise ZoneRefused("User couldn't be authenticated, aborting call.")
+        if self.leader is None:
+            raise ZoneUnreachable("no leader")
+        self._check_scheme(address)
         self._end()
         return self.zone_endpoint
 
@@ -521,6 +525,10 @@ class Servers(Cluster):
         if any(member.name == name for member in self.members):
             raise ViolationError(f"the volume of member {name} is deleted")
         tasks = [live for (kind, _), live in self.objects.items() if kind == naming.TASK_KIND]
+        spec = self.objects[naming.KIND, ZONE]["spec"]
+        policy = spec.get("storage", {}).get("persistentVolumeClaimRetentionPolicy", {})
+        if policy.get("whenScaled") == "Delete" and int(name[-1]) >= spec["replicas"]:
+            return
         if not any(live["spec"].get("server") == name for live in tasks):
             raise ViolationError(f"nobody asked to replace {name}")
         self.replaced.add(name)
@@ -542,7 +550,8 @@ class Servers(Cluster):
     def check_orphaning(self) -> None:
         """Check that the StatefulSet owns no PVC, and that no volume still has to grow."""
         claims = [live for (kind, _), live in self.objects.items() if kind.endswith("VolumeClaim")]
-        if any(claim["metadata"].get("ownerReferences") for claim in claims):
+        owners = [it for claim in claims for it in claim["metadata"].get("ownerReferences", ())]
+        if any(owner["kind"] == "StatefulSet" for owner in owners):
             raise ViolationError("volumes go with the StatefulSet")
         if not self.is_late and any(each.name not in self.running() for each in self.members):
             raise ViolationError("the StatefulSet is deleted while a server is away")

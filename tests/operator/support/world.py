@@ -167,6 +167,10 @@ class World(Backups):
             self._reconciler = Reconciler(self, self, SETTINGS, clock=lambda: self.now)
         return self._reconciler
 
+    def restart_operator(self) -> None:
+        """End the operator's process, with all that it remembers."""
+        self._reconciler = None
+
     def start_operator_on(self, wire: Wire) -> None:
         """An operator whose calls go through this wire."""
         self._reconciler = Reconciler(wire, wire, SETTINGS, clock=lambda: self.now)

@@ -11,9 +11,9 @@ it is changed. A failed precondition raises ``FactsChanged``.
 
 from __future__ import annotations
 
-import secrets
 import uuid
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from functools import singledispatchmethod
 
 from onezone_operator import naming
@@ -58,6 +58,7 @@ from onezone_operator.kube.copies import write_copy_mark
 from onezone_operator.kube.federation import read_token
 from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.keys import KeyCopy, create_login, create_one_key, restore_secret
 from onezone_operator.kube.observe import Credentials
 from onezone_operator.kube.patches import patch_object
 from onezone_operator.kube.revisions import mark_current_pods, prepare_new_startup
@@ -67,6 +68,8 @@ from onezone_operator.models.observed import Manifest, ObservedZone, ServerRepor
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.placement import read_placement
 from onezone_operator.reconcile.copies import MarkCopy
+from onezone_operator.reconcile.identity import is_bootstrapped
+from onezone_operator.reconcile.keys import RestoreSecret, predates_keys
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.protection import ProtectCredentials
 from onezone_operator.reconcile.sealing_steps import BundleStep
@@ -115,8 +118,6 @@ from onezone_operator.reconcile.steps import (
 from onezone_operator.reconcile.tasks import KeepVolume
 from onezone_operator.zone.interface import ApiAddress, ZoneApi
 
-_PASSWORD_BYTES = 24
-_ONE_KEY_BYTES = 32
 _MESSAGE_MAX = 1024
 
 
@@ -129,6 +130,7 @@ class Executor:
     zone: OneZone
     observed: ObservedZone
     credentials: Credentials | None
+    key_copies: Mapping[str, KeyCopy] = field(default_factory=dict)
 
     async def execute(self, step: Step) -> str:
         """Execute the step, and return its description.
@@ -153,6 +155,10 @@ class Executor:
     async def _set_credentials_owner(self, step: SetCredentialsOwner) -> None:
         """Set or remove the owner reference by which a Secret is deleted with the OneZone."""
         await set_secret_owner(self.kube, self.zone, step.secret, owned=step.owned)
+
+    @_do.register
+    async def _restore_secret(self, step: RestoreSecret) -> None:
+        await restore_secret(self.kube, self.zone, step.secret, self.key_copies[step.secret])
 
     @_do.register
     async def _patch_object(self, step: PatchObject) -> None:
@@ -296,12 +302,11 @@ class Executor:
     async def _create_credentials(self, step: CreateCredentials) -> None:
         """Create the Secret with oneadmin's credentials, with a random password."""
         name = naming.auth_secret_name(self.zone.name)
-        text = f"oneadmin:{secrets.token_urlsafe(_PASSWORD_BYTES)}"
         await create_secret(
             self.kube,
             self.zone,
             name,
-            {naming.AUTH_KEY: text.encode()},
+            {naming.AUTH_KEY: create_login()},
             live=self.observed.objects.get(("Secret", name)),
             owned=step.owned,
         )
@@ -374,22 +379,24 @@ class Executor:
     async def _one_key(self, peers: dict[str, bytes]) -> bytes:
         """Return ``one_key``, the key with which the zone encrypts attributes in its database.
 
-        The key is read from the credentials Secret. If it is not there, it is taken from ``peers``
-        (the values of the peers' Secret) or from the installation being imported, or else
-        generated. It is then added to the credentials Secret, if that exists and is mutable:
-        retained volumes need the key, and it cannot be recreated.
+        A zone with a database keeps the key in ``peers``, the values of the peers' Secret, or else
+        that in the credentials Secret. A new zone prefers the latter, and otherwise takes the key
+        of the installation being imported, or generates one. A mutable credentials Secret that
+        lacks the key gets it, since retained volumes need it.
+
+        Raises:
+            FactsChanged: the key of a zone with a database was deleted meanwhile.
         """
-        name = self.zone.auth_secret_name
-        secret = await read_secret(self.kube, self.zone, name)
-        stored_key = secret_data(secret).get(naming.ONE_KEY)
-        if stored_key:
-            return stored_key
-        key = (
-            peers.get(naming.ONE_KEY)
-            or await read_imported_key(self.kube, self.zone)
-            or secrets.token_hex(_ONE_KEY_BYTES).encode()
-        )
-        if secret is not None and not secret.get("immutable"):
+        zone = self.zone
+        secret = await read_secret(self.kube, zone, zone.auth_secret_name)
+        stored, mounted = secret_data(secret).get(naming.ONE_KEY), peers.get(naming.ONE_KEY)
+        if is_bootstrapped(zone, self.observed) and not predates_keys(zone, self.observed):
+            key = mounted or stored
+        else:
+            key = stored or mounted or await read_imported_key(self.kube, zone) or create_one_key()
+        if not key:
+            raise FactsChanged(f"{naming.ONE_KEY} was deleted meanwhile")
+        if secret is not None and not stored and not secret.get("immutable"):
             await add_to_secret(self.kube, self.zone, secret, {naming.ONE_KEY: key})
         return key
 

@@ -15,16 +15,25 @@ from onezone_operator.zone.interface import ApiAddress
 def find_active_leader(
     zone: OneZone, observed: ObservedZone, credentials: Credentials
 ) -> tuple[str, ApiAddress] | None:
+    """Return the result of ``find_leader`` if the zone is activated, or else None."""
+    leader = diagnose(observed, zone_uuid=zone_uuid(zone, observed)).leader
+    is_active = leader is not None and leader.activation == "active"
+    return find_leader(zone, observed, credentials) if is_active else None
+
+
+def find_leader(
+    zone: OneZone, observed: ObservedZone, credentials: Credentials
+) -> tuple[str, ApiAddress] | None:
     """Return the name and API address of the zone's leader.
 
-    Return None if no leader with a pod address is known, the zone is not activated, or the
-    operator's allowlist refuses its spec.
+    Return None if no leader with a pod address is known, or the operator's allowlist refuses the
+    zone's spec.
     """
     if plan_not_allowed(zone, observed):
         return None
     leader = diagnose(observed, zone_uuid=zone_uuid(zone, observed)).leader
     pod = observed.pod(leader.name) if leader is not None else None
-    if leader is None or leader.activation != "active" or pod is None or pod.address is None:
+    if leader is None or pod is None or pod.address is None:
         return None
     host = naming.server_host(zone.name, zone.namespace, leader.name)
     trusted = credentials.authority if zone.api.is_https else None

@@ -1,6 +1,6 @@
-"""State that is kept between reconciliations of a zone, only to avoid futile retries.
+"""State that is kept between reconciliations of a zone, mostly to avoid futile retries.
 
-Losing it costs a few API calls.
+Losing it costs a few API calls, and the copies from which deleted Secrets are restored.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from onezone_operator import naming
+from onezone_operator.handlers.keys import KeyMemory
 from onezone_operator.handlers.refusals import Refusals
 from onezone_operator.kube.memos import MemoFailures
 from onezone_operator.models.observed import ObjectKey
@@ -58,6 +59,7 @@ class ZoneMemory:
     asked_at: datetime | None = None
     is_failure_lasting: bool = False
     refusals: Refusals = field(default_factory=Refusals, kw_only=True)
+    keys: KeyMemory = field(default_factory=KeyMemory, kw_only=True)
     memo_failures: MemoFailures = field(default_factory=MemoFailures, kw_only=True)
     _attempts: dict[ObjectKey, _Attempts] = field(default_factory=dict)
     _silence: tuple[datetime, Collection[str]] | None = field(default=None, init=False)

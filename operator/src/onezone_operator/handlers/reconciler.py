@@ -180,6 +180,9 @@ class Reconciler:
         observed = await observe_volume_right(kube, zone, observed)
         observed = await observe_companions(kube, zone_api, zone, observed, observation.credentials)
         observed = await observe_endpoint(zone_api, zone, observed, observation.credentials)
+        observation = replace(observation, zone=observed)
+        # The login has its own interval, so polls do not repeat it.
+        observed = await memory.keys.observe(self.zone_api, zone, observation, self.clock())
         return replace(observation, zone=observed)
 
     async def _describe_gaps(self, namespace: str) -> str:
@@ -209,7 +212,9 @@ class Reconciler:
                 memory.asked_at = self.clock()
                 reported = self._plan(zone, replace(observed, asks_again=False))
             zone = await self._report(zone, observed, reported)
-        executor = Executor(self.kube, self.zone_api, zone, observed, observation.credentials)
+        executor = Executor(
+            self.kube, self.zone_api, zone, observed, observation.credentials, memory.keys.copies
+        )
         try:
             refused = await self._execute(executor, step)
         except VolumeRefused as error:

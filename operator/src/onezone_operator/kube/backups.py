@@ -48,12 +48,8 @@ async def read_backup_facts(
 async def lacks_backup_volume(
     kube: KubeApi, zone: OneZone, backups: Sequence[OneZoneBackup]
 ) -> bool:
-    """Return True if a backup is unfinished, and the profile's PVC is wanted but does not exist.
-
-    That PVC is not watched, so it is read only during a backup.
-    """
-    is_due = any(backup.zone == zone.name and not backup.is_finished for backup in backups)
-    if not (is_due and zone.has_profile_volume):
+    """Return True if the zone has backups, and the profile's PVC is wanted but does not exist."""
+    if not (zone.has_profile_volume and any(backup.zone == zone.name for backup in backups)):
         return False
     try:
         await kube.get("PersistentVolumeClaim", zone.namespace, naming.backup_claim_name(zone.name))

@@ -52,11 +52,13 @@ def parse_peers(values: Mapping[str, bytes]) -> ObservedPeers:
     by_server = {
         name.removesuffix(".crt"): _first(values[name]) for name in files if name.endswith(".crt")
     }
+    authority = _certificate(values.get(naming.AUTHORITY_KEY))
     return ObservedPeers(
+        trusted_until=authority.not_valid_after_utc if authority else None,
         trusted=fingerprints(values.get(naming.AUTHORITY_KEY)),
         fingerprints={server: digest for server, digest in by_server.items() if digest is not None},
         servers=frozenset(name[: -len(".crt")] for name in files),
-        has_one_key=naming.ONE_KEY in values,
+        has_one_key=bool(values.get(naming.ONE_KEY)),
         homes={
             server: home
             for server in by_server

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
@@ -17,7 +17,7 @@ from pydantic import ValidationError
 
 from onezone_operator import naming
 from onezone_operator.errors import KindUnknown, NotFound
-from onezone_operator.kube.apply import secret_data
+from onezone_operator.kube.apply import read_secret, secret_data
 from onezone_operator.kube.authority import certificate_ends
 from onezone_operator.kube.backups import lacks_backup_volume, read_backup_facts
 from onezone_operator.kube.certificates import (
@@ -30,6 +30,7 @@ from onezone_operator.kube.configuration import observe_config
 from onezone_operator.kube.federation import observe_token
 from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.keys import KeyCopy, copy_keys, observe_keys
 from onezone_operator.kube.nodes import is_abandoned, observe_nodes, observe_volume_affinity
 from onezone_operator.kube.patches import observe_label_patches, observe_spare_slice
 from onezone_operator.kube.references import find_missing_reference
@@ -79,10 +80,11 @@ class Credentials:
 
 @dataclass(frozen=True, slots=True)
 class Observation:
-    """The facts, and separately the credentials, which the plan must not see."""
+    """The facts, and separately the credentials and the keys, which the plan must not see."""
 
     zone: ObservedZone
     credentials: Credentials | None
+    keys: Mapping[str, KeyCopy | None] = field(default_factory=dict)
 
 
 async def read_zone(kube: KubeApi, namespace: str, name: str) -> Manifest | None:
@@ -166,10 +168,14 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         label_patches=await observe_label_patches(kube, zone, volumes),
         unprotected=_unprotected(zone, objects, volumes),
         sealing=await observe_sealing(kube, zone, tasks),
+        keys=observe_keys(zone, objects),
         nodes=await observe_nodes(kube, zone.namespace),
         volume_affinity=await observe_volume_affinity(kube, zone.namespace, volumes),
     )
-    return Observation(carry_revisions(zone, observed), credentials)
+    sealing = naming.sealing_secret_name(zone.name)
+    if zone.has_profile_key and (secret := await read_secret(kube, zone, sealing)):
+        objects["Secret", sealing] = secret
+    return Observation(carry_revisions(zone, observed), credentials, copy_keys(zone, objects))
 
 
 def _unprotected(
@@ -414,6 +420,7 @@ def _volume(live: Manifest) -> ObservedVolume:
         is_owned="StatefulSet" in owners,
         resize=resize,
         is_resize_failing=is_failing,
+        owners=tuple(metadata.get("ownerReferences") or ()),
     )
 
 

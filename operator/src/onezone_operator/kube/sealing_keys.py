@@ -12,7 +12,9 @@ import base64
 import json
 import re
 from collections.abc import Mapping
+from typing import Any
 
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
@@ -39,14 +41,26 @@ def derive_sealing_key(recovery_key: str) -> str:
 
     Raises ``Invalid`` if the text is not a recovery key file.
     """
+    first = read_identities(recovery_key)[0]
+    seed = derive_signer(first).private_bytes_raw()
+    return f"{first.to_public()}\n{_SIGNING_PREFIX}{seed.hex()}\n"
+
+
+def read_identities(recovery_key: str) -> list[Any]:
+    """Return the age identities in a recovery key's text, or raise ``Invalid``."""
     import pyrage  # noqa: PLC0415
 
+    lines = _lines(recovery_key) or [""]
     try:
-        first, *_ = (pyrage.x25519.Identity.from_str(line.upper()) for line in _lines(recovery_key))
+        return [pyrage.x25519.Identity.from_str(line.upper()) for line in lines]
     except (pyrage.IdentityError, ValueError):
         raise Invalid("it is no recovery key, which has only lines AGE-SECRET-KEY-1…") from None
-    seed = HKDF(SHA256(), 32, None, _SIGNING_INFO).derive(str(first).upper().encode())
-    return f"{first.to_public()}\n{_SIGNING_PREFIX}{seed.hex()}\n"
+
+
+def derive_signer(identity: Any) -> Ed25519PrivateKey:
+    """Return the key that signs the backups which are sealed for an age identity."""
+    seed = HKDF(SHA256(), 32, None, _SIGNING_INFO).derive(str(identity).upper().encode())
+    return Ed25519PrivateKey.from_private_bytes(seed)
 
 
 def build_deposit(files: Mapping[str, bytes], sealing_key: bytes) -> bytes:

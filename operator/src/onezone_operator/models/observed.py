@@ -13,6 +13,7 @@ from typing import Any, Literal
 
 from onezone_operator.config import Allowed
 from onezone_operator.models.companions import ObservedCompanions
+from onezone_operator.models.keys import ObservedKeys
 from onezone_operator.models.nodes import NodeSelectorTerm, ObservedNode
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
@@ -293,6 +294,8 @@ class ObservedVolume:
     resize: str = ""
     """The state of an expansion, as Kubernetes reports it; empty if none is in progress."""
     is_resize_failing: bool = False
+    owners: tuple[Manifest, ...] = field(default=(), kw_only=True)
+    """Its ``ownerReferences``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -335,6 +338,8 @@ class ObservedPeers:
     """Whether the servers can encrypt attributes."""
     homes: Mapping[str, str] = field(default_factory=dict)
     """By server, the OneZone that its certificate was issued for, as namespace/name."""
+    trusted_until: datetime | None = field(default=None, kw_only=True)
+    """When the CA that issues them expires."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -414,8 +419,8 @@ class ObservedZone:
         tasks: the zone's tasks, oldest first.
         backups: the zone's backups and those that it or a task restores from, oldest first.
         jobs: the Jobs of the zone's backups and of its import.
-        lacks_backup_volume: a backup is unfinished, and the profile's PVC does not exist.
         lacks_volume_right: the operator may not keep PersistentVolumes; see ``kube.rights``.
+        lacks_backup_volume: the zone has backups, and the profile's PVC does not exist.
         import_problem: why a pending import cannot use its Secrets.
         missing_reference: which Secret or ConfigMap of the spec does not exist.
         token: a hash of the token in spec.federation.tokenSecretRef, even if that is missing.
@@ -472,6 +477,7 @@ class ObservedZone:
     refused_steps: Mapping[str, RefusedStep] = field(default_factory=dict, kw_only=True)
     controller_refusals: tuple[ControllerRefusal, ...] = field(default=(), kw_only=True)
     lacks_backup_volume: bool = field(default=False, kw_only=True)
+    keys: ObservedKeys = field(default_factory=ObservedKeys, kw_only=True)
     diagnoses: dict[str | None, tuple[object, Any]] = field(
         default_factory=dict, kw_only=True, compare=False, repr=False
     )

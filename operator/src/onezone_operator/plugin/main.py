@@ -45,6 +45,7 @@ from onezone_operator.plugin import (
 )
 from onezone_operator.plugin.console import console
 from onezone_operator.plugin.files import name_of, read_text
+from onezone_operator.plugin.keys import restore_keys
 from onezone_operator.plugin.reclaim import reclaim
 from onezone_operator.plugin.sealing import seal, take_key
 from onezone_operator.plugin.session import (
@@ -368,6 +369,7 @@ for act in (
     reclaim,
     seal,
     take_key,
+    restore_keys,
     console,
 ):
     main.add_command(act)

@@ -48,7 +48,7 @@ def seal(
     """
     if (new_key is None) == (recovery_key is None):
         raise click.UsageError("give --new-key or --recovery-key, one of them")
-    text = _read(recovery_key) if recovery_key else create_recovery_key()
+    text = read_key_file(recovery_key) if recovery_key else create_recovery_key()
     try:
         sealing_key = derive_sealing_key(text)
     except Invalid as error:
@@ -170,7 +170,8 @@ def _save(path: Path, zone: str, values: Mapping[str, bytes]) -> None:
         _write(path, values[RECOVERY_KEY].decode())
     try:
         is_right = (
-            path.is_file() and derive_sealing_key(_read(path)).encode() == values[SEALING_KEY]
+            path.is_file()
+            and derive_sealing_key(read_key_file(path)).encode() == values[SEALING_KEY]
         )
     except Invalid:
         is_right = False
@@ -211,7 +212,7 @@ async def _store_profile_key(
     await create_secret(kube, zone, name, {SEALING_KEY: key.encode()}, live=None, owned=False)
 
 
-def _read(path: Path) -> str:
+def read_key_file(path: Path) -> str:
     """Return the text of a recovery key's file.
 
     Raises ``UsageError`` if it cannot be read, or if the user passed the key itself instead of a

@@ -26,3 +26,4 @@ from onezone_operator.reconcile.steps import Step
 __all__ = ["Diagnosis", "Health", "Step", "build_status", "diagnose", "plan"]
 
 compat.install(__name__)
+compat.install(f"{__name__}.servers")

@@ -9,7 +9,6 @@ from functools import cached_property, partial
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.bootstrap.forced_bootstrap import keeps_volumes
 from onezone_operator.reconcile.bootstrap.importing import approved_digest
 from onezone_operator.reconcile.bootstrap.restore import (
     forced_bootstrap_text,
@@ -27,10 +26,10 @@ from onezone_operator.reconcile.objects.policies import backup_storages
 from onezone_operator.reconcile.protocols import Stage, choose_stage
 from onezone_operator.reconcile.quorum import Diagnosis, diagnose
 from onezone_operator.reconcile.refusals import find_refusal
-from onezone_operator.reconcile.servers.membership import initial_replicas, known_size, lacks_pods
+from onezone_operator.reconcile.servers.membership import initial_replicas, known_size
 from onezone_operator.reconcile.servers.placement import initial_placement
 from onezone_operator.reconcile.servers.upgrade import hold_image
-from onezone_operator.reconcile.servers.volumes import plan_volumes, releases_volumes
+from onezone_operator.reconcile.servers.volumes import plan_volumes
 from onezone_operator.reconcile.steps import Step
 from onezone_operator.resources.children import Shape
 
@@ -128,9 +127,5 @@ class Facts:
             recovery_key=source.key if (source := mounted_source(zone, observed)) else None,
             import_digest=approved_digest(zone, observed),
             backup_storages=backup_storages(zone, observed) + checked_storages(zone, observed),
-            keeps_volumes=keeps_volumes(observed)
-            or zone.spec.hibernated
-            or lacks_pods(zone, diagnosis, replicas),
             placement=initial_placement(zone, observed),
-            releases_volumes=releases_volumes(zone, observed, diagnosis),
         )

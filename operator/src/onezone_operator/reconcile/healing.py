@@ -1,7 +1,7 @@
-"""Requests the replacement of a server whose node is lost, or says how a user can.
+"""Requests the replacement of a server whose node is lost or whose PVC is deleted.
 
-The request is the OneZoneTask that ``kubectl onezone replace --keep-volume`` creates. Tasks run one
-at a time, and ``reconcile.tasks`` guards the quorum.
+The request is the OneZoneTask that ``kubectl onezone replace`` creates, for a lost node with
+``--keep-volume``. Tasks run one at a time, and ``reconcile.tasks`` guards the quorum.
 
 A member is *lost* if it is unreachable, and its node is down or deleted. To *plan* an action is to
 return a ``Step`` that describes it, which the caller executes.
@@ -17,10 +17,13 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.quorum import Diagnosis, diagnose, majority
+from onezone_operator.reconcile.servers.fencing import fenced_servers
 from onezone_operator.reconcile.servers.lost_nodes import find_lost, unreachable_seconds
+from onezone_operator.reconcile.servers.lost_volumes import find_deleted, holds_deleted_volume
+from onezone_operator.reconcile.servers.membership import own_members
 from onezone_operator.reconcile.servers.topology import Topology
 from onezone_operator.reconcile.steps import CreateObject, DeleteObject, Step, Wait
-from onezone_operator.reconcile.tasks import active_task, fail
+from onezone_operator.reconcile.tasks import active_task, fail, find_veto
 from onezone_operator.resources.metadata import build_metadata
 
 RETRY_AFTER = timedelta(minutes=5)
@@ -38,26 +41,62 @@ _AWAITS_SERVERS = frozenset({"ServerNotReady", "ServerNotStarting", "CatchUp", "
 def plan_healing(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan to create a ReplaceServer task for a lost member, once its replacement is due.
+    """Plan to create a ReplaceServer task for the first member whose replacement is due.
 
-    This requires spec.replaceUnreachableAfterSeconds. If an earlier task for that member exists,
-    plan its deletion instead. While any task is active, only plan to fail it if it is an obsolete
-    replacement. Return None if there is nothing to do.
+    If an earlier task for that member exists, plan its deletion instead. While any task is active,
+    only plan to fail it if it is an obsolete replacement. Return None if there is nothing to do.
     """
     lost = find_lost(zone, observed, diagnosis)
     if (task := active_task(observed)) is not None:
         reason = _find_reason_to_end(zone, observed, diagnosis, task, lost)
         return fail(task, reason, now) if reason else None
     if zone.spec.replace_unreachable_after_seconds is None:
-        return None
-    for member in lost:
-        if _find_delay(zone, observed, diagnosis, member, now):
-            continue
+        lost = []
+    due = [member for member in lost if not _find_delay(zone, observed, diagnosis, member, now)]
+    for member in (*due, *_find_replaceable(zone, observed, diagnosis, now)):
         if (earlier := _find_task(observed, member)) is None:
-            return CreateObject(_build_task(zone, member), f"as the node of {member.name} is lost")
+            is_lost = member in due
+            cause = (
+                f"node of {member.name} is lost" if is_lost else f"PVC of {member.name} is deleted"
+            )
+            return CreateObject(_build_task(zone, member, keeps_volume=is_lost), f"as the {cause}")
         if earlier.metadata.deletion_timestamp is None:
             return DeleteObject(naming.TASK_KIND, earlier.name, earlier.uid, "to try it again")
     return None
+
+
+def _find_replaceable(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
+) -> list[Member]:
+    """Return the members whose PVC is deleted, and that the others can do without now.
+
+    Unhealthy ones come first, and the leader last. A zone that is to grow does that first.
+    """
+    leader = diagnosis.leader
+    if leader is None or len(diagnosis.members) < zone.spec.replicas:
+        return []
+    members = [
+        member
+        for ordinal, member in sorted(own_members(zone, diagnosis.members).items())
+        if ordinal < zone.spec.replicas
+        and holds_deleted_volume(observed, member.name)
+        and member.name not in fenced_servers(observed)
+        and not find_veto(diagnosis, member.name)
+        and not _find_recent_failure(observed, member, now)
+    ]
+    return sorted(members, key=lambda it: (it.name in diagnosis.healthy, it.name == leader.name))
+
+
+def is_replacing_volumes(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
+    """Return True from the deletion of a member's PVC until that member has been replaced."""
+    task = active_task(observed)
+    if (
+        task
+        and naming.AUTOMATIC_ANNOTATION in task.metadata.annotations
+        and not task.spec.keep_volume
+    ):
+        return True
+    return bool(find_deleted(observed, diagnosis))
 
 
 def explain_lost_node(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> Step:
@@ -103,10 +142,16 @@ def _find_delay(
         return "for a healthy majority"
     if any(not other.voter and other != member for other in diagnosis.members):
         return "until all other servers vote"
+    failure = _find_recent_failure(observed, member, now)
+    return failure and f"to be tried again: {failure}"
+
+
+def _find_recent_failure(observed: ObservedZone, member: Member, now: datetime) -> str:
+    """Return why the member's automatic replacement ended within ``RETRY_AFTER``, or else ""."""
     earlier = _find_task(observed, member)
     if earlier is not None and earlier.status.completed_at is not None:
         if abs(now - datetime.fromisoformat(earlier.status.completed_at)) < RETRY_AFTER:
-            return f"to be tried again: {earlier.status.message}"
+            return earlier.status.message or "it has failed"
     return ""
 
 
@@ -131,6 +176,7 @@ def _find_reason_to_end(
         if other.shows_first and other.spec.confirm and not other.is_finished:
             return f"Cancelled in favour of task {other.name}"
     is_wanted = member in lost and zone.spec.replace_unreachable_after_seconds is not None
+    is_wanted |= holds_deleted_volume(observed, str(server))
     if diagnosis.is_quorate and not is_removed and not is_wanted:
         return f"Cancelled: {server} no longer has to be replaced"
     return ""
@@ -146,8 +192,8 @@ def _find_task(observed: ObservedZone, member: Member) -> OneZoneTask | None:
     return next((task for task in observed.tasks if task.name == _task_name(member)), None)
 
 
-def _build_task(zone: OneZone, member: Member) -> Manifest:
-    """Build the automatic ReplaceServer task for this member, which keeps its old volume."""
+def _build_task(zone: OneZone, member: Member, *, keeps_volume: bool) -> Manifest:
+    """Build the automatic ReplaceServer task for this member."""
     annotations = {naming.AUTOMATIC_ANNOTATION: "true"}
     return {
         "apiVersion": naming.API_VERSION,
@@ -157,7 +203,7 @@ def _build_task(zone: OneZone, member: Member) -> Manifest:
             "zoneRef": {"name": zone.name},
             "type": "ReplaceServer",
             "server": member.name,
-            "keepVolume": True,
+            "keepVolume": keeps_volume,
             "ttlSecondsAfterFinished": _TASK_TTL_SECONDS,
         },
     }

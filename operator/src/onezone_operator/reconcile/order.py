@@ -12,6 +12,8 @@ from onezone_operator.reconcile import (
     allowlist,
     copies,
     healing,
+    keys,
+    losses,
     profile,
     protection,
     protocols,
@@ -46,8 +48,10 @@ from onezone_operator.reconcile.servers import (
     fencing,
     hibernation,
     level,
+    lost_volumes,
     membership,
     placement,
+    retention,
     rollout,
     routing,
     upgrade,
@@ -61,6 +65,7 @@ _never_blocking = partial(Row, wait=Blocks.NOTHING, refusal=Blocks.NOTHING)
 
 _QUORUM = (Need.QUORUM,)
 _IDLE = (Need.IDLE,)
+_KEYS = (Need.KEYS,)
 
 _GUARDS = (
     _guard(copies.plan_copy, "Isolate a copy of another zone"),
@@ -74,6 +79,7 @@ _GUARDS = (
 )
 
 _SERVERS = (
+    _skipped_if_refused(keys.plan_restored_keys, "Restore a deleted Secret from a copy"),
     Row(volumes.plan_terminating_stateful_set, "Wait until a deleted StatefulSet is gone"),
     Row(importing.plan_import, "Run an import's dry run, and wait for its approval"),
     _basis(seed.plan_secrets, "Create the CA, keys and certificates"),
@@ -81,26 +87,29 @@ _SERVERS = (
     _basis(children.plan_children, "Create missing objects, and revert changes to them"),
     _basis(patches.plan_second_route, "Copy the route to the second IP family"),
     _basis(policies.plan_spare_policy, "Delete unused NetworkPolicies"),
+    _skipped_if_refused(retention.plan_volume_owner, "Apply `whenDeleted` to the PVCs"),
     _skipped_if_refused(
         rollout.plan_broken_pod,
         "Replace a pod that cannot start with an old template",
-        (Need.AWAKE, Need.CLARITY),
+        (Need.AWAKE, Need.CLARITY, Need.KEYS),
     ),
     _skipped_if_refused(placement.plan_limits, "Limit the nodes that servers may use"),
     Row(importing.plan_import_progress, "Report a failed import"),
     Row(seed.plan_bootstrap, "Wait for the first server to create the database"),
     Row(refusals.plan_refused_jobs, "Delete a Job that an older spec made impossible"),
     _skipped_if_refused(tasks.plan_finished_tasks, "Delete expired tasks"),
-    _skipped_if_refused(healing.plan_healing, "Request the replacement of a lost server"),
+    _skipped_if_refused(healing.plan_healing, "Ask to replace a server without node or PVC"),
     _skipped_if_refused(forced_bootstrap.plan_previews, "Preview unconfirmed tasks"),
-    Row(forced_bootstrap.plan_forced_bootstrap, "Recover a quorum, or restore a backup"),
+    Row(forced_bootstrap.plan_forced_bootstrap, "Recover a quorum, or restore a backup", _KEYS),
     _skipped_if_refused(backups.plan_waiting_backup, "Tell a backup that there is no quorum"),
-    Row(hibernation.plan_hibernation, "Stop the servers, to hibernate"),
+    Row(hibernation.plan_hibernation, "Stop the servers, to hibernate", (Need.KEYS, Need.VOLUMES)),
     Row(copies.plan_closed_copy, "Wait until a copy is opened"),
     _skipped_if_refused(fencing.plan_fence, "Fence or unfence a server"),
     _skipped_if_refused(volumes.plan_full_volume, "Expand a full volume"),
-    Row(steady.plan_without_quorum, "Start missing pods, and wait for a leader with a quorum"),
     _skipped_if_refused(routing.plan_route, "Point the leader Service at the leader", _QUORUM),
+    Row(keys.plan_lost_keys, "Wait for lost keys"),
+    Row(lost_volumes.plan_lost_data, "Wait for a restore, if too many volumes are empty"),
+    Row(steady.plan_without_quorum, "Start missing pods, and wait for a leader with a quorum"),
     Row(level.plan_level, "Hold or release the zone's level", _QUORUM),
     Row(standby.plan_promotion, "Promote a standby", _QUORUM),
     _skipped_if_refused(volumes.plan_volume_change, "Apply `spec.storage`", _QUORUM),
@@ -108,7 +117,9 @@ _SERVERS = (
     Row(backups.plan_backups, "Take, schedule and expire backups", _QUORUM),
     # Scaling could undo the first half of a refused task.
     Row(tasks.plan_task, "Wait for a task whose step was refused", _QUORUM),
+    _skipped_if_refused(retention.plan_spare_volume, "Apply `whenScaled` to a PVC", _QUORUM),
     _skipped_if_refused(membership.plan_membership, "Scale: the members, then the pods", _QUORUM),
+    Row(lost_volumes.plan_deleted_volumes, "Stop no pod while a PVC is deleted"),
     _never_blocking(rollout.plan_rollout, "Replace outdated pods, the leader's last", _QUORUM),
     _never_blocking(certificates.plan_upkeep, "Rotate the CA; tidy certificates", (Need.HEALTH,)),
     _never_blocking(volumes.plan_volume_wait, "Wait for a volume to grow", _QUORUM),
@@ -119,6 +130,9 @@ _SERVERS = (
 )
 
 _REST = (
+    _never_blocking(
+        losses.plan_loss, "Report lost or unusable keys and data", (Need.IDLE_OR_FENCED,)
+    ),
     _never_blocking(upgrade.plan_blocked_upgrade, "Report an image that is held back", _IDLE),
     _never_blocking(children.plan_console, "Apply the console's objects", (Need.DATABASE,)),
     _never_blocking(console.plan_spare_console, "Delete unused ones", (Need.DATABASE,)),
@@ -133,7 +147,7 @@ _REST = (
     _never_blocking(patches.plan_prune_protection, "Protect volumes and keys from pruning"),
     Row(backup_status.plan_backup_report, "Tell the zone the state of its backups", _QUORUM),
     _never_blocking(unsealing.plan_after_bundle, "Finish the restore of a sealed backup"),
-    _never_blocking(backups.plan_deposit, "Encrypt the spec and Secrets for sealed backups"),
+    _never_blocking(backups.plan_deposit, "Encrypt the spec and Secrets for sealed backups", _KEYS),
     _never_blocking(patches.plan_labels, "Apply `spec.labels` to Secrets and PVCs"),
     _never_blocking(refusals.plan_first_refusal, "Report a step that was skipped", _IDLE),
     _never_blocking(

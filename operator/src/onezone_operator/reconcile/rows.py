@@ -13,7 +13,9 @@ from dataclasses import dataclass, field
 from enum import Enum
 
 from onezone_operator.reconcile.facts import Facts
+from onezone_operator.reconcile.healing import is_replacing_volumes
 from onezone_operator.reconcile.identity import is_bootstrapped
+from onezone_operator.reconcile.keys import find_lost_keys
 from onezone_operator.reconcile.quorum import Health
 from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.steps import FENCED, Nothing, Rest, Step
@@ -27,6 +29,8 @@ class Need(Enum):
     CLARITY = "a diagnosis other than `Uncertain` or `SplitBrain`"
     QUORUM = "a leader with a quorum"
     HEALTH = "all servers healthy"
+    KEYS = "no lost key"
+    VOLUMES = "no deleted PVC"
     IDLE = "no wait above"
     IDLE_OR_FENCED = "no wait above, except for a fence"
 
@@ -121,6 +125,10 @@ def _is_met(need: Need, facts: Facts, rest: Rest | None) -> bool:
             return facts.diagnosis.is_quorate
         case Need.HEALTH:
             return facts.diagnosis.health is Health.HEALTHY
+        case Need.KEYS:
+            return not find_lost_keys(facts.zone, facts.observed, facts.now)
+        case Need.VOLUMES:
+            return not is_replacing_volumes(facts.observed, facts.diagnosis)
         case Need.IDLE:
             return _is_idle(rest)
         case Need.IDLE_OR_FENCED:

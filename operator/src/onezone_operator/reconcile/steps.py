@@ -109,6 +109,12 @@ class CreateAuthority(Step):
     def sentence(self) -> str:
         return "Creating the zone's CA"
 
+    @property
+    def notice(self) -> Notice | None:
+        """A warning if the zone has had another CA."""
+        text = "The zone has a new CA, which its clients must trust"
+        return Notice("Warning", "AuthorityReplaced", text) if self.bootstrapped else None
+
 
 @dataclass(frozen=True, slots=True)
 class CreateCredentials(Step):
@@ -538,7 +544,8 @@ class DeleteVolume(Step):
 
     @property
     def sentence(self) -> str:
-        return f"Deleting the volume and the pod of {self.server}, which is not a member now"
+        what = "the volume and the pod" if self.pod_uid else "the volume"
+        return f"Deleting {what} of {self.server}, which is not a member now"
 
 
 @dataclass(frozen=True, slots=True)

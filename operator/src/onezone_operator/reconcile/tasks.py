@@ -244,8 +244,7 @@ def _begin_replacement(
     if len(diagnosis.members) < 2:  # noqa: PLR2004 - it and another
         text = "The only server of a zone cannot be replaced: add servers first (spec.replicas)"
         return fail(task, text, now)
-    veto = _replacement_veto(diagnosis, server) or _unfinished(diagnosis, server)
-    if veto:
+    if veto := find_veto(diagnosis, server):
         return report(task, veto, now)
     volume = observed.volume(naming.volume_name(zone.name, ordinal))
     step = start(
@@ -279,6 +278,11 @@ def _plan_volume_deletion(
         return Wait("VolumeTerminating", f"Waiting until the old volume of {server} is gone")
     uid = pod.uid if pod is not None and is_pod_there else None
     return DeleteVolume(server, volume.name, volume.uid, uid, leader, is_forced)
+
+
+def find_veto(diagnosis: Diagnosis, server: str) -> str:
+    """Return why the replacement of ``server`` cannot start yet, or "" if it can."""
+    return _replacement_veto(diagnosis, server) or _unfinished(diagnosis, server)
 
 
 def _replacement_veto(diagnosis: Diagnosis, server: str) -> str:

@@ -139,8 +139,8 @@ def build_scheduled_backup(zone: OneZone, *, stamp: str, moment: str) -> Manifes
 def build_backup_claim(zone: OneZone, name: str) -> Manifest:
     """Build a PVC for backups, of the size and class of a server's.
 
-    It has no owner, so it outlives its zone. It lacks the zone's label, by which the operator and
-    users select the servers' PVCs.
+    It has no owner, so it outlives its zone. The zone's label makes the operator watch it, but has
+    a value that no zone has: users select and delete the servers' PVCs by that label.
     """
     storage = zone.spec.storage
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": storage.size}}}
@@ -151,7 +151,11 @@ def build_backup_claim(zone: OneZone, name: str) -> Manifest:
         "metadata": {
             "name": name,
             "namespace": zone.namespace,
-            "labels": {**zone.spec.labels, naming.BACKUP_ZONE_LABEL: zone.name},
+            "labels": {
+                **zone.spec.labels,
+                naming.BACKUP_ZONE_LABEL: zone.name,
+                naming.ZONE_LABEL: f"{zone.name}.backups",
+            },
             "annotations": dict(naming.KEPT_ANNOTATIONS),
         },
         "spec": spec if chosen is None else {**spec, "storageClassName": chosen},

@@ -44,10 +44,9 @@ class Shape:
         live_stateful_set: the existing StatefulSet.
         forced_bootstrap: the request to rebuild the zone, as JSON, or empty.
         restore_storage: the storage of the backup that a server restores before it starts.
-        keeps_volumes: members are temporarily without pods, so their volumes are kept regardless of
-            whenScaled.
+        keeps_volumes: has no effect, since the StatefulSet always retains its volumes.
         backup_storages: the storages of existing and future backups.
-        releases_volumes: the StatefulSet is about to be deleted, and its volumes must survive.
+        releases_volumes: has no effect either.
         import_digest: the digest of the approved import, until the first server has run it.
         recovery_key: the Secret with the key of the backup that a server restores.
         placement: the limits to set; None keeps those of the existing StatefulSet.
@@ -73,10 +72,10 @@ class Shape:
         """Return a copy of this shape for recreating the StatefulSet with the spec's PVC template.
 
         The copy drops the existing StatefulSet, whose PVC template would be reused, but keeps its
-        topology spread limits. It also turns ``releases_volumes`` off.
+        topology spread limits.
         """
         placement = read_placement(self.live_stateful_set)
-        return replace(self, live_stateful_set=None, releases_volumes=False, placement=placement)
+        return replace(self, live_stateful_set=None, placement=placement)
 
 
 def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
@@ -152,8 +151,6 @@ def build_sized_stateful_set(zone: OneZone, shape: Shape) -> Manifest:
         replicas=shape.replicas,
         zone_uuid=shape.zone_uuid,
         live=shape.live_stateful_set,
-        keeps_volumes=shape.keeps_volumes,
-        releases_volumes=shape.releases_volumes,
         restore_storage=shape.restore_storage,
         import_digest=shape.import_digest,
         recovery_key=shape.recovery_key,

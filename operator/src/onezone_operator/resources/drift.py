@@ -7,9 +7,7 @@ rewritten is no difference: see ``resources.rewrites``.
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import Any, NamedTuple
 
 from onezone_operator import naming
@@ -70,7 +68,7 @@ def _compare(desired: Manifest, live: Manifest) -> Iterator[_Difference]:
 def template_difference(zone: OneZone, live: Manifest) -> str | None:
     """Return the first difference between the spec and the live StatefulSet, if any.
 
-    The replica count, the PVC template and a temporary retention of volumes are ignored.
+    The replica count and the PVC template are ignored.
     """
     shape = Shape(
         zone_uuid="",
@@ -79,15 +77,9 @@ def template_difference(zone: OneZone, live: Manifest) -> str | None:
         bootstrap="",
         live_stateful_set=live,
     )
-    drifts = []
-    for keeps, releases in itertools.product((False, True), repeat=2):
-        variant = replace(shape, keeps_volumes=keeps, releases_volumes=releases)
-        drifts.append(find_drift(build_sized_stateful_set(zone, variant), live))
-        if not drifts[-1]:
-            return None  # Usually the first variant matches; this runs in every reconciliation.
+    drifts = find_drift(build_sized_stateful_set(zone, shape), live)
     # The hash differs too, but means nothing to a user.
-    telling = [drift for drift in drifts[0] if naming.DESIRED_ANNOTATION not in drift]
-    return [*telling, *drifts[0]][0]
+    return min(drifts, key=lambda drift: naming.DESIRED_ANNOTATION in drift, default=None)
 
 
 def _differences(desired: Any, live: Any, path: str) -> Iterator[_Difference]:

@@ -37,10 +37,10 @@ def build_stateful_set(
         restore_storage: mounted in the init container during a restore.
         recovery_key: likewise.
         import_digest: the digest of the approved import, until the first server has run it.
-        keeps_volumes: retain volumes on a scale-down, regardless of the policy.
-        releases_volumes: retain volumes when the StatefulSet is deleted.
+        keeps_volumes: has no effect, since the StatefulSet always retains its volumes.
+        releases_volumes: likewise.
     """
-    policy = zone.spec.storage.persistent_volume_claim_retention_policy
+    del keeps_volumes, releases_volumes
     claims = [_claim(zone, zone_uuid)]
     if live is not None:
         claims = [_copy_claim(each) for each in live["spec"]["volumeClaimTemplates"]]
@@ -55,9 +55,10 @@ def build_stateful_set(
             "updateStrategy": {"type": "OnDelete"},
             # After an outage all servers must start at once: one alone has no quorum to be ready.
             "podManagementPolicy": "Parallel",
+            # The operator applies the spec's policy: see reconcile.servers.retention.
             "persistentVolumeClaimRetentionPolicy": {
-                "whenDeleted": "Retain" if releases_volumes else policy.when_deleted,
-                "whenScaled": "Retain" if keeps_volumes else policy.when_scaled,
+                "whenDeleted": "Retain",
+                "whenScaled": "Retain",
             },
             "revisionHistoryLimit": 5,
             "selector": {"matchLabels": naming.selector_labels(zone.name)},

@@ -30,6 +30,7 @@ from onezone_operator.reconcile.steps import (
     DeleteObject,
     ReportBackup,
     Step,
+    Wait,
 )
 from onezone_operator.reconcile.verdict import TEXT_MAX, Verdict, progress
 from onezone_operator.resources.backup_job import (
@@ -39,6 +40,9 @@ from onezone_operator.resources.backup_job import (
     build_scheduled_backup,
 )
 from onezone_operator.resources.storages import file_location
+
+_NAMED_MAX = 15
+"""Backups that one message names."""
 
 ATTEMPTS_MAX = 3
 """Attempts per backup, each on another server if there is one."""
@@ -87,11 +91,42 @@ def plan_backups(
 
     Steps that Kubernetes has refused are skipped. The zone must have a leader with a quorum.
     """
+    if (lost := explain_lost_backups(zone, observed)) is not None:
+        backup = active_backup(zone, observed)
+        step = backup and _report_waiting(backup, "Waiting", lost.message, now, is_refused=True)
+        return unless_refused(zone, observed, step)
     return (
         unless_refused(zone, observed, _plan_volume(zone, observed))
         or unless_refused(zone, observed, _plan_taking(zone, observed, diagnosis, now))
         or unless_refused(zone, observed, _plan_schedule(zone, observed, now))
         or unless_refused(zone, observed, _plan_retention(zone, observed, now))
+    )
+
+
+def explain_lost_backups(zone: OneZone, observed: ObservedZone) -> Wait | None:
+    """Return a ``Wait`` if the profile's PVC is gone although backups were stored in it, or None.
+
+    It is not created again until those are deleted, or they would seem to be in the empty one.
+    """
+    if not observed.lacks_backup_volume or zone.copy_of:
+        return None
+    claim = backup_claim_name(zone.name)
+    names = [
+        backup.name
+        for backup in zone_backups(zone, observed)
+        if backup.has_succeeded
+        and (volume := backup.status.storage and backup.status.storage.volume)
+        and volume.claim_name == claim
+    ]
+    if not names:
+        return None
+    return Wait(
+        "BackupsLost",
+        f"PVC {claim} is gone, with {len(names)} backups, and none is taken. Bring it back, or give"
+        f" them up with 'kubectl delete onezonebackup -n {zone.namespace}"
+        f" {' '.join(names[:_NAMED_MAX])}'",
+        is_trouble=True,
+        is_slow=True,
     )
 
 

@@ -27,6 +27,7 @@ from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.servers.federation import explain_federation
+from onezone_operator.reconcile.servers.lost_volumes import find_deleted
 from onezone_operator.reconcile.servers.membership import known_size
 from onezone_operator.reconcile.steps import ApplyObjects, SetReplicas, Step, Wait
 from onezone_operator.reconcile.tasks import active_task, fail, report, start, succeed
@@ -95,11 +96,7 @@ def request_of(task: OneZoneTask) -> ForcedBootstrap:
 
 
 def keeps_volumes(observed: ObservedZone) -> bool:
-    """Return True while a RecoverQuorum or Restore task is running.
-
-    Such a task scales the pods down, and their volumes must be kept whatever the retention policy
-    says.
-    """
+    """Return True while a RecoverQuorum or Restore task is running."""
     task = active_task(observed)
     return task is not None and task.is_started and task.spec.type in _TYPES
 
@@ -156,6 +153,8 @@ def _begin(
     if task.spec.type == "RecoverQuorum" and diagnosis.is_quorate and not zone.is_closed_copy:
         return fail(task, f"The zone has a quorum ({diagnosis.health}): nothing to do", now)
     fault, sentences = _preview(zone, observed, diagnosis, task, now)
+    if fault and find_deleted(observed, diagnosis):
+        return fail(task, fault, now)  # Waiting would hold back the task that replaces the server.
     if fault:
         return report(task, fault, now, is_refused=not _is_passing(zone, observed, diagnosis, task))
     check = source_check.plan_task_check(zone, observed, task, diagnosis.leader)
@@ -179,6 +178,8 @@ def _preview(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> tuple[str, list[str]]:
     """Return (why the task cannot start now, []), or else ("", the sentences of its preview)."""
+    if deleted := ", ".join(find_deleted(observed, diagnosis)):
+        return f"Stopping {deleted} would destroy a deleted PVC: see the zone's status", []
     if zone.spec.hibernated:
         return "The zone is hibernated: wake it first (spec.hibernated)", []
     if task.spec.type == "RecoverQuorum" and zone.is_closed_copy:

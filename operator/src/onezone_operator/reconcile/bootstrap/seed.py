@@ -14,9 +14,11 @@ from dataclasses import replace
 from datetime import datetime
 
 from onezone_operator import naming
+from onezone_operator.models.inventory import AUTHORITY, LOGIN, ONE_KEY
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
+from onezone_operator.reconcile.keys import find_lost_keys
 from onezone_operator.reconcile.objects.certificates import (
     plan_api_certificate,
     plan_peers_certificates,
@@ -26,6 +28,7 @@ from onezone_operator.reconcile.steps import (
     CreateAuthority,
     CreateCredentials,
     CreateSshKey,
+    IssueCertificates,
     RecordBootstrap,
     SetCredentialsOwner,
     SetReplicas,
@@ -41,18 +44,32 @@ def plan_secrets(
 ) -> Step | None:
     """Return the next step for the zone's CA, credentials, SSH key and certificates, or None.
 
-    ``servers`` is the number of servers that need a certificate.
+    ``servers`` is the number of servers that need a certificate. While a key is lost, none is
+    created, and certificates are issued only if the CA and ``one_key`` are left.
     """
+    lost = find_lost_keys(zone, observed, now)
+    if AUTHORITY in lost or ONE_KEY in lost:
+        return None
     if observed.authority is None or observed.authority.fingerprint is None:
         return _plan_authority(zone, observed)
-    credentials = _plan_credentials(zone, observed) or _plan_ssh_key(zone, observed)
-    if credentials is not None:
-        return credentials
     return (
-        _plan_adoption(zone, observed)
+        (None if lost else _plan_credentials(zone, observed) or _plan_ssh_key(zone, observed))
+        or _plan_adoption(zone, observed)
         or plan_peers_certificates(zone, observed, servers=servers, now=now)
+        or _plan_one_key_copy(zone, observed)
         or plan_api_certificate(zone, observed, now)
     )
+
+
+def _plan_one_key_copy(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Plan to copy ``one_key`` back into the operator's own Secret with the login, or return None.
+
+    A user's Secret may be kept in sync by a tool, which would remove the key again each time.
+    """
+    live = observed.objects.get(("Secret", zone.auth_secret_name))
+    is_writable = LOGIN.is_used(zone) and live is not None and not live.get("immutable")
+    step = IssueCertificates(()) if is_writable and observed.keys.login_lacks_one_key else None
+    return unless_refused(zone, observed, step)
 
 
 def _plan_adoption(zone: OneZone, observed: ObservedZone) -> Step | None:

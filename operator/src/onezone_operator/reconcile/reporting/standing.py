@@ -20,6 +20,7 @@ from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.bootstrap.restore import is_restored
 from onezone_operator.reconcile.identity import is_bootstrapped
+from onezone_operator.reconcile.losses import list_losses
 from onezone_operator.reconcile.objects.certificates import find_unused_certificate
 from onezone_operator.reconcile.plan import plan
 from onezone_operator.reconcile.quorum import Diagnosis
@@ -46,12 +47,14 @@ STALLING = frozenset(
     {
         "AddressRefused",
         "ApiCertificateUnusable",
+        "BackupsLost",
         "BadSchedule",
         "CertManagerMissing",
         "CertificateRefused",
         "CompanionNotStarting",
         "CopyNotOpened",
         "CredentialsMissing",
+        "DataLost",
         "EndpointUnusable",
         "ExpansionRefused",
         "FenceRefused",
@@ -59,7 +62,9 @@ STALLING = frozenset(
         "ImportRefused",
         "ImportSecretUnusable",
         "InvalidConfig",
+        "KeysUnusable",
         "LevelNotHeld",
+        "LoginRefused",
         "MasterWaiting",
         "NameTaken",
         "NotAllowed",
@@ -77,7 +82,9 @@ STALLING = frozenset(
         "StepFailed",
         "TooFewServers",
         "UpgradeBlocked",
+        "VolumeNotReplaceable",
         "VolumesKept",
+        "VolumesLost",
         "VolumesOfDifferentZones",
         "WindowNeverOpens",
         "ZoneMismatch",
@@ -140,6 +147,9 @@ def _refusals(  # noqa: PLR0917 - the arguments of judge_standing
     now: datetime,
 ) -> Iterator[_Cause]:
     """Yield (reason, message) for each cause that stalls the spec, the most specific first."""
+    for loss in list_losses(zone, observed, diagnosis, now):
+        if loss.reason in STALLING:
+            yield loss.reason, loss.message
     if isinstance(step, Wait) and _is_stalling(zone, observed, step, conditions):
         yield step.reason, step.message
     for verdict in conditions.values():

@@ -20,6 +20,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.quorum import Diagnosis, majority
 from onezone_operator.reconcile.refusals import find_refusal
+from onezone_operator.reconcile.servers.lost_volumes import holds_deleted_volume
 from onezone_operator.reconcile.steps import (
     FENCED,
     RegisterMember,
@@ -93,18 +94,6 @@ def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
     return max((ordinal for ordinal in ordinals if ordinal is not None), default=0) + 1
 
 
-def lacks_pods(zone: OneZone, diagnosis: Diagnosis, replicas: int) -> bool:
-    """Return True if a StatefulSet with ``replicas`` pods has none for some voter.
-
-    That happens after hibernation or a manual scale-down. If no server reports the members, all
-    those in the status count.
-    """
-    if not diagnosis.members:
-        return replicas < known_size(zone, diagnosis)
-    own = own_members(zone, diagnosis.voters)
-    return any(ordinal >= replicas for ordinal in own)
-
-
 def plan_lost_quorum(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
@@ -127,7 +116,8 @@ def plan_membership(
 ) -> Step | None:
     """Plan to finish a pending change, or else to take one step towards ``spec.replicas``.
 
-    Requires a quorum. Returns None if the zone has the desired size, and no change is pending.
+    Requires a quorum. Returns None if no change is pending and the zone has the desired size, or
+    must not shrink yet because a server that stays has a deleted PVC.
     """
     assert observed.statefulset is not None
     assert diagnosis.leader is not None
@@ -137,7 +127,7 @@ def plan_membership(
     size = max(members, default=-1) + 1
     pods = observed.statefulset.replicas
     gaps = [ordinal for ordinal in range(size) if ordinal not in members]
-    if gaps:
+    if gaps and all(member.voter for member in members.values()):
         return build_registration(zone, diagnosis, gaps[0])
     if pods != size:
         resize = _resize(zone, pods, size, shape)
@@ -151,6 +141,9 @@ def plan_membership(
     if size < zone.spec.replicas:
         return _grow(zone, observed, diagnosis, size)
     if size > zone.spec.replicas:
+        staying = (members[ordinal].name for ordinal in members if ordinal < zone.spec.replicas)
+        if any(holds_deleted_volume(observed, name) for name in staying):
+            return None  # The others may be needed to replace it.
         return _shrink(observed, diagnosis, members[size - 1])
     return None
 

@@ -23,6 +23,7 @@ from onezone_operator.reconcile.servers.fitness import (
     would_hand_back,
 )
 from onezone_operator.reconcile.servers.level import plan_lone_server
+from onezone_operator.reconcile.servers.lost_volumes import holds_deleted_volume
 from onezone_operator.reconcile.servers.maintenance_windows import find_opening
 from onezone_operator.reconcile.steps import FENCED, ReplacePod, Step, Wait
 
@@ -52,7 +53,7 @@ def plan_broken_pod(observed: ObservedZone, now: datetime) -> Step | None:
     no quorum. It is how a zone recovers after most of its servers got a template that cannot run.
     """
     for pod in outdated_pods(observed):
-        if pod.is_fenced:
+        if pod.is_fenced or holds_deleted_volume(observed, pod.name):
             continue
         is_alive = pod.ready or pod.name in observed.reports
         if not is_alive and now - pod.created > BROKEN_AFTER:

@@ -219,22 +219,6 @@ def plan_volume_wait(volume_step: Step | None) -> Step | None:
     return volume_step if isinstance(volume_step, Rest) else None
 
 
-def releases_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> bool:
-    """Whether the StatefulSet is about to be recreated, and must stop owning its volumes.
-
-    With whenDeleted: Delete, it owns the PVCs, and its controller could adopt one again just as it
-    is being deleted. The garbage collector would then delete that PVC.
-    """
-    if _template_difference(zone, observed) is None or not _is_healthy(observed, diagnosis):
-        return False
-    volumes = _servers_volumes(zone, observed, diagnosis)
-    if _shrink_refusal(zone, observed, volumes.values()) is not None:
-        return False
-    is_refused = bool(_refusal(zone, observed)) and not observed.asks_again
-    growing = _growing(zone, volumes, diagnosis)
-    return not growing or (is_refused and not any(_is_requested(zone, v) for v in growing.values()))
-
-
 def _growing(
     zone: OneZone, volumes: dict[str, ObservedVolume], diagnosis: Diagnosis
 ) -> dict[str, ObservedVolume]:
@@ -284,7 +268,7 @@ def _plan_template(
 ) -> Step | None:
     """Plan to recreate the StatefulSet if its PVC template differs from the spec, or return None.
 
-    Return a ``Wait`` instead while it still owns a PVC.
+    Return a ``Wait`` instead while it still owns a PVC, as it could up to 0.6.
     """
     difference = _template_difference(zone, observed)
     if difference is None:
