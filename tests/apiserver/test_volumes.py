@@ -89,21 +89,22 @@ def test_pods_are_taken_up_again_as_they_are(lab: Lab):
     assert after["metadata"]["uid"] != before["metadata"]["uid"]
     assert after["spec"]["replicas"] == SERVERS
     assert after["status"]["updateRevision"] == before["status"]["updateRevision"]
-    assert after["spec"]["persistentVolumeClaimRetentionPolicy"] == POLICY
+    assert after["spec"]["persistentVolumeClaimRetentionPolicy"] == dict.fromkeys(POLICY, "Retain")
     pods = items(lab, "grows", "pods")
     assert [each["metadata"]["uid"] for each in pods] == uids
     mine = {after["metadata"]["uid"]}
     wait_until(
         lambda: all(
             owners(each) == mine
-            for plural in ("pods", "persistentvolumeclaims", "controllerrevisions")
+            for plural in ("pods", "controllerrevisions")
             for each in items(lab, "grows", plural)
         ),
-        "of the new StatefulSet: pods, claims and revisions",
+        "of the new StatefulSet: pods and revisions",
         20,
     )
     assert all(
         "deletionTimestamp" not in each["metadata"]
+        and owners(each) == {lab.zone("grows", "zone")["metadata"]["uid"]}
         for each in items(lab, "grows", "persistentvolumeclaims")
     )
     assert condition(lab, "grows", "VolumesInSync")["status"] == "True"

@@ -24,8 +24,8 @@ KUBERNETES = (
         files(
             "tests/e2e",
             """api_server_stopped clients_without_timeouts drain failover_time floating_address
-            impaired_leader leader_node_cut_off leader_node_killed lost_volume operator_away
-            operator_interrupted operator_node_cut_off soak""",
+            impaired_leader leader_node_cut_off leader_node_killed lost_volume deleted_objects
+            operator_away operator_interrupted operator_node_cut_off soak""",
         ),
         inputs=(*CLUSTER, "consensus", "server"),
     ),

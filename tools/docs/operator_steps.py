@@ -32,8 +32,7 @@ def build_objects() -> str:
         "# A zone's objects\n",
         "The names are those of a OneZone called `zone`. Each server has a pod and a PVC.\n",
         "## Irreplaceable\n",
-        "These are created once. If one is deleted, [it has to be brought back]"
-        "(../how-to/lost-objects.md).\n",
+        "These are created once, and must be [brought back](../how-to/lost-objects.md).\n",
         "| Kind | Name | Holds |\n|---|---|---|",
         *(f"| {each.kind} | `{each.name('zone')}` | {each.holds} |" for each in IRREPLACEABLE),
         "\n## Derived\n",

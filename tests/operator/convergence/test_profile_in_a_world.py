@@ -113,6 +113,7 @@ async def test_removing_the_field_changes_nothing(world, lost):
 @pytest.mark.parametrize("loses_status", [False, True])
 async def test_a_lost_key_is_never_made_up_again(world, loses_status):
     del world.objects["Secret", SECRET]
+    world.restart_operator()
     if loses_status:
         del world.objects["OneZone", "zone"]["status"]
     await run(world)

@@ -6,7 +6,7 @@ import json
 
 from onezone_operator import naming
 from tests.operator.support.settling import grown, settle
-from tests.operator.support.world import ZONE, World
+from tests.operator.support.world import World
 
 
 async def _until(world: World, holds, passes: int = 80) -> None:
@@ -36,8 +36,6 @@ async def test_a_recovery_waits_for_its_confirmation_and_keeps_the_volumes():
     assert world.rebuilds == ["zone-1"]
     assert world.disks["zone-1"].commit >= acknowledged
     assert world.task("rescue").status.outcome.status == "True"
-    policy = world.objects[("StatefulSet", ZONE)]["spec"]["persistentVolumeClaimRetentionPolicy"]
-    assert policy["whenScaled"] == "Delete"
     named = json.loads(world.objects[("ConfigMap", "zone-config")]["data"]["founded"])
     assert named["server"] == ""
 

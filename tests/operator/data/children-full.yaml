@@ -481,7 +481,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: e874d52994ef55e4
+    onezone.dev/desired: ebd3621b90d0574a
 spec:
   serviceName: zone-servers
   replicas: 3
@@ -489,8 +489,8 @@ spec:
     type: OnDelete
   podManagementPolicy: Parallel
   persistentVolumeClaimRetentionPolicy:
-    whenDeleted: Delete
-    whenScaled: Delete
+    whenDeleted: Retain
+    whenScaled: Retain
   revisionHistoryLimit: 5
   selector:
     matchLabels:

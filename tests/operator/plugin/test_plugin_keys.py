@@ -87,7 +87,7 @@ async def test_nothing_is_generated_while_a_pod_cannot_be_read(world, run, tmp_p
         ("zone.bck", lambda _: b"", "zone.bck is"),
     ],
 )
-async def test_a_wrong_file_changes_nothing(world, run, tmp_path, file, change, said):
+async def test_a_wrong_file_changes_nothing(world, run, tmp_path, *, file, change, said):
     (tmp_path / file).write_bytes(change((tmp_path / file).read_bytes()))
     result = await run(*FROM_BACKUP, "--new")
     assert (result.exit_code, any(values(world).values())) == (2, False), result.output

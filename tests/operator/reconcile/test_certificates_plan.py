@@ -315,5 +315,6 @@ def test_an_expired_ca_is_named_and_the_advice_keeps_the_zone():
     step = step_of(OWN, observed)
     assert (step.reason, "delete Secret zone-ca" in step.message) == ("AuthorityExpired", True)
     zone = OWN.model_copy(update={"status": build_status(OWN, observed, step, NOW)})
-    step = step_of(zone, replace(observed, authority=None))
+    peers = replace(observed.peers, trusted_until=observed.authority.not_after)
+    step = step_of(zone, replace(observed, authority=None, peers=peers))
     assert step == CreateAuthority(observed.authority.zone_uuid, bootstrapped=True)

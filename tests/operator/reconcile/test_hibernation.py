@@ -25,6 +25,7 @@ def asleep(zone, pods=0, **changes):
         pods,
         pods=tuple(build_pod(each) for each in range(pods)),
         reports=changes.pop("reports", {}),
+        volumes=tuple(ObservedVolume(f"data-zone-{each}") for each in range(3)),
         **changes,
     )
 
@@ -81,18 +82,13 @@ def test_sleeping_zone_is_not_ill():
 def test_volumes_are_kept_whatever_the_policy_says():
     zone = hibernated(**DELETED)
     step = plan(zone, build_observed(build_zone(**DELETED)), NOW)
-    assert isinstance(step, ApplyObjects)
-    (manifest,) = step.manifests
-    policy = manifest["spec"]["persistentVolumeClaimRetentionPolicy"]
-    assert policy["whenScaled"] == "Retain"
-    assert manifest["spec"]["replicas"] == 3
+    assert step.manifest["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Retain"
 
 
 @pytest.mark.parametrize("servers", [SERVERS, []], ids=["by the status", "by the volumes"])
 def test_all_pods_come_back_at_once(servers):
     zone = build_zone(status={"servers": servers}, **DELETED)
-    volumes = tuple(ObservedVolume(f"data-zone-{each}") for each in range(3))
-    step = settled(zone, asleep(zone, volumes=volumes))
+    step = settled(zone, asleep(zone))
     assert isinstance(step, SetReplicas)
     assert (step.before, step.after) == (0, 3)
 
@@ -101,9 +97,7 @@ def test_woken_halfway_volumes_are_kept_until_all_pods_are_back():
     zone = build_zone(status={"servers": SERVERS}, **DELETED)
     observed = asleep(zone, 2, reports=build_reports(3, silent=(2,)))
     step = plan(zone, observed, NOW)
-    assert isinstance(step, ApplyObjects)
-    (manifest,) = [each for each in step.manifests if each["kind"] == "StatefulSet"]
-    assert manifest["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Retain"
+    assert step.manifest["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Retain"
 
 
 def test_growing_is_not_taken_for_waking():

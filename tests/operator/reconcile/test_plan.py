@@ -7,7 +7,13 @@ from datetime import timedelta
 
 import pytest
 
-from onezone_operator.models.observed import ObservedAuthority, ObservedRoute, ObservedVolume
+from onezone_operator.models.keys import ObservedKeys
+from onezone_operator.models.observed import (
+    ObservedAuthority,
+    ObservedPeers,
+    ObservedRoute,
+    ObservedVolume,
+)
 from onezone_operator.reconcile import plan
 from onezone_operator.reconcile.steps import (
     BEST_SERVER,
@@ -89,8 +95,10 @@ def test_new_zone_gets_an_authority_with_a_new_uuid():
     assert step_of(zone, observed) == CreateAuthority(None, bootstrapped=False)
 
 
-def test_lost_authority_is_made_again_for_the_same_zone():
+def test_a_lost_authority_is_replaced_only_if_nothing_that_it_signed_is_left():
     observed = replace(build_observed(ZONE), authority=None)
+    assert wait_reason(ZONE, observed) == "CredentialsMissing"
+    observed = replace(observed, statefulset=None, peers=ObservedPeers())
     assert step_of(ZONE, observed) == CreateAuthority(UUID, bootstrapped=True)
 
 
@@ -119,14 +127,17 @@ def test_volumes_of_two_zones_are_not_chosen_from():
     assert wait_reason(zone, observed) == "VolumesOfDifferentZones"
 
 
-def test_unusable_authority_is_replaced():
+def test_an_unusable_authority_is_not_overwritten():
     observed = replace(build_observed(ZONE), authority=ObservedAuthority(UUID, True, None))
-    assert isinstance(step_of(ZONE, observed), CreateAuthority)
+    assert wait_reason(ZONE, observed) == "CredentialsMissing"
 
 
-def test_credentials_are_made_and_stay_with_the_volumes():
+def test_credentials_are_made_before_the_database_and_stay_with_the_volumes():
     observed = replace(build_observed(ZONE), has_credentials=False)
-    assert step_of(ZONE, observed) == CreateCredentials(owned=False)
+    assert wait_reason(ZONE, observed) == "CredentialsMissing"
+    zone = build_zone(status={"bootstrapped": False})
+    observed = replace(observed, authority=ObservedAuthority(UUID, False, "new"), reports={})
+    assert step_of(zone, observed) == CreateCredentials(owned=False)
 
 
 def test_credentials_go_when_volumes_go():
@@ -134,10 +145,16 @@ def test_credentials_go_when_volumes_go():
     assert step_of(zone) == SetCredentialsOwner("zone-auth", owned=True)
 
 
-def test_a_missing_ssh_key_is_created_and_stays_with_the_volumes():
-    observed = build_observed(ZONE)
-    del observed.objects["Secret", "zone-ssh"]
+def test_a_zone_of_the_first_release_gets_the_keys_that_it_never_had():
+    observed = build_observed(ZONE, keys=ObservedKeys(login_lacks_one_key=True))
+    observed = replace(observed, peers=replace(observed.peers, has_one_key=False))
+    ssh = observed.objects.pop(("Secret", "zone-ssh"))
+    assert wait_reason(ZONE, observed) == "CredentialsMissing"
+    pod = observed.objects["StatefulSet", "zone"]["spec"]["template"]["spec"]
+    pod["volumes"] = [volume for volume in pod["volumes"] if volume["name"] != "ssh"]
     assert step_of(ZONE, observed) == CreateSshKey(owned=False)
+    observed.objects["Secret", "zone-ssh"] = ssh
+    assert step_of(ZONE, observed) == IssueCertificates(())
 
 
 def test_the_ssh_key_goes_when_volumes_go_unless_it_is_the_users():

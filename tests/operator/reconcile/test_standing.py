@@ -11,6 +11,7 @@ from onezone_operator.config import Allowed
 from onezone_operator.models.observed import (
     ObservedApiCertificate,
     ObservedStatefulSet,
+    ObservedVolume,
     ReportedArchive,
     ReportedCertificate,
     ReportedStandby,
@@ -116,7 +117,8 @@ def test_a_refused_upgrade():
         ({"backup": NIGHTLY}, {}, IN_FORCE),
         ({"backup": NIGHTLY}, {"pods": OLD_PODS}, ("Reconciling", "ReplacePod")),
         ({"hibernated": True}, {}, ("Reconciling", "SetReplicas")),
-        ({"hibernated": True}, {"servers": 0}, IN_FORCE),
+        ({"hibernated": True}, {"servers": 0, "volumes": (ObservedVolume("a"),)}, IN_FORCE),
+        ({"hibernated": True}, {"servers": 0}, ("Stalled", "VolumesLost")),
         ({"fencedServers": ["zone-2"]}, FENCED, IN_FORCE),
         (
             {"fencedServers": ["zone-2"]},

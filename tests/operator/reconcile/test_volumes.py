@@ -286,27 +286,12 @@ def test_statefulset_that_is_being_deleted_is_waited_for():
     assert step.reason == "StatefulSetTerminating"
 
 
-def test_volumes_do_not_go_with_the_statefulset():
-    both = {
-        "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete", "whenDeleted": "Delete"}
-    }
+def test_volumes_do_not_go_with_the_statefulset_of_an_earlier_release():
     owned = tuple(build_volume(each, "20Gi", is_owned=True) for each in range(3))
-    observed, zone = facts(*owned, before={**SMALL, **both}), wanting(**LARGE, **both)
-    owner = [{"kind": "OneZone", "uid": "uid-zone"}]
-    for name in ("zone-auth", "zone-ssh"):
-        observed.objects["Secret", name]["metadata"]["ownerReferences"] = owner
-    step = plan(zone, observed, NOW)
-    assert isinstance(step, ApplyObjects)
-    policy = step.manifests[0]["spec"]["persistentVolumeClaimRetentionPolicy"]
-    assert policy["whenDeleted"] == "Retain"
-    step = step_of(zone, observed)
-    assert isinstance(step, Wait)
-    assert step.reason == "VolumesReleased"
+    observed, zone = facts(*owned, before=SMALL), wanting(**LARGE)
+    assert step_of(zone, observed).reason == "VolumesReleased"
     free = replace(observed, volumes=tuple(replace(each, is_owned=False) for each in owned))
-    step = step_of(zone, free)
-    assert isinstance(step, RecreateStatefulSet)
-    policy = step.manifest["spec"]["persistentVolumeClaimRetentionPolicy"]
-    assert policy["whenDeleted"] == "Delete"
+    assert isinstance(step_of(zone, free), RecreateStatefulSet)
 
 
 def test_volumes_come_before_membership():

@@ -13,6 +13,7 @@ from tests.operator.support.servers import TOKEN
 from tests.operator.support.world import World
 
 DELETED = {"storage": {"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}}
+FIRST_PVC = ("PersistentVolumeClaim", f"data-{ZONE}-0")
 
 
 @dataclass(frozen=True)
@@ -273,6 +274,9 @@ OPERATIONS = (
     Operation("roll the configuration", 3, _declare(logLevel="debug")),
     Operation("replace the leader's volume", 3, lambda world: world.lose_volume(f"{ZONE}-0")),
     Operation("replace a follower's volume", 3, lambda world: world.lose_volume(f"{ZONE}-1")),
+    Operation(
+        "delete a PVC", 3, lambda world: world.delete_by_hand(*FIRST_PVC), replaced=f"{ZONE}-0"
+    ),
     Operation("hibernate", 3, _declare(hibernated=True)),
     Operation("hibernate under a follower", 3, _hibernate_under_a_follower),
     Operation("wake", 3, _declare(hibernated=False), is_asleep=True),

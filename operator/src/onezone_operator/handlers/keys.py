@@ -76,7 +76,7 @@ class KeyMemory:
         A call without a verdict does not overturn an earlier one for the same credentials.
         """
         credentials = observation.credentials
-        if credentials is None:
+        if credentials is None or zone.status.tls is None:  # Only the status knows the scheme.
             return None
         is_new = credentials != self._tried
         if (leader := find_leader(zone, observation.zone, credentials)) is None:

@@ -132,7 +132,8 @@ def _(step: CreateCredentials, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: CreateSshKey, world: _World) -> ObservedZone:
-    return _with_secret(world, naming.ssh_secret_name(world.zone.name), owned=step.owned)
+    observed = _with_secret(world, naming.ssh_secret_name(world.zone.name), owned=step.owned)
+    return replace(observed, keys=replace(observed.keys, lacks_ssh_key=False))
 
 
 @_after.register
@@ -173,7 +174,8 @@ def _(step: SetCredentialsOwner, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: IssueCertificates, world: _World) -> ObservedZone:
-    return _with_certificates(world.observed, step.servers, world.now)
+    keys = replace(world.observed.keys, login_lacks_one_key=False)
+    return _with_certificates(replace(world.observed, keys=keys), step.servers, world.now)
 
 
 @_after.register

@@ -92,8 +92,9 @@ def plan_backups(
     Steps that Kubernetes has refused are skipped. The zone must have a leader with a quorum.
     """
     if (lost := explain_lost_backups(zone, observed)) is not None:
-        backup = active_backup(zone, observed)
-        step = backup and _report_waiting(backup, "Waiting", lost.message, now, is_refused=True)
+        if (backup := active_backup(zone, observed)) is None:
+            return None
+        step = _report_waiting(backup, "Waiting", lost.message, now, is_refused=True)
         return unless_refused(zone, observed, step)
     return (
         unless_refused(zone, observed, _plan_volume(zone, observed))
