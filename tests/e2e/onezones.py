@@ -135,11 +135,13 @@ class Zone:
     def warnings(self) -> list[str]:
         """The Warning Events of the namespace, from anybody.
 
-        Impairments are left out: they depend on the machine, such as a slow disk.
+        Two kinds come from a busy machine, and are left out: impairments such as a slow disk, and a
+        kubelet that asks for a PVC before the API server has noticed that its pod is on that node.
         """
         selector = "--field-selector=type=Warning,reason!=ServersImpaired"
         events = kube.kubectl_json("-n", self.namespace, "get", "events", selector)["items"]
-        return [f"{it['involvedObject']['name']} {it['reason']}: {it['message']}" for it in events]
+        lines = (f"{it['involvedObject']['name']} {it['reason']}: {it['message']}" for it in events)
+        return [line for line in lines if "no relationship found between node" not in line]
 
     def pods(self) -> list[str]:
         """Names of the servers' pods."""
