@@ -37,6 +37,7 @@ _UNSEEN = frozenset(
         "cuts",
         "now",
         "pods_before",
+        "recorded_events",
         "requests",
         "writes",
     }
@@ -149,7 +150,7 @@ def _memory(world: World) -> list[Any]:
 
 def _plain(value: Any) -> Any:
     """Convert values that JSON cannot encode."""
-    if isinstance(value, set):
+    if isinstance(value, set | frozenset):
         return sorted(value)
     if isinstance(value, bytes):
         return value.decode()

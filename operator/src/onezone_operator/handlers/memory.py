@@ -59,7 +59,7 @@ class ZoneMemory:
     asked_at: datetime | None = None
     is_failure_lasting: bool = False
     refusals: Refusals = field(default_factory=Refusals, kw_only=True)
-    keys: KeyMemory = field(default_factory=KeyMemory, kw_only=True)
+    keys: KeyMemory = field(default_factory=KeyMemory, kw_only=True, compare=False)
     memo_failures: MemoFailures = field(default_factory=MemoFailures, kw_only=True)
     _attempts: dict[ObjectKey, _Attempts] = field(default_factory=dict)
     _silence: tuple[datetime, Collection[str]] | None = field(default=None, init=False)
