@@ -41,6 +41,7 @@ from onezone_operator.reconcile.objects import (
     foreign,
     patches,
     policies,
+    retention,
 )
 from onezone_operator.reconcile.rows import Blocks, Group, Need, Row
 from onezone_operator.reconcile.servers import (
@@ -51,7 +52,6 @@ from onezone_operator.reconcile.servers import (
     lost_volumes,
     membership,
     placement,
-    retention,
     rollout,
     routing,
     upgrade,

@@ -55,7 +55,7 @@ def build_stateful_set(
             "updateStrategy": {"type": "OnDelete"},
             # After an outage all servers must start at once: one alone has no quorum to be ready.
             "podManagementPolicy": "Parallel",
-            # The operator applies the spec's policy: see reconcile.servers.retention.
+            # The operator applies the spec's policy: see reconcile.objects.retention.
             "persistentVolumeClaimRetentionPolicy": {
                 "whenDeleted": "Retain",
                 "whenScaled": "Retain",
