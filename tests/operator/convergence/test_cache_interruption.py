@@ -99,7 +99,7 @@ async def test_a_pass_at_rest_asks_the_api_server_nothing(behind):
         world.step(5)
         await world.run_pass()
     assert {request.split()[0] for request in world.requests} == {"read"}
-    assert len(world.requests) == 10
+    assert (len(world.requests), world.requests.count("read the zone's endpoint")) == (11, 1)
 
 
 @pytest.mark.timeout(240)
