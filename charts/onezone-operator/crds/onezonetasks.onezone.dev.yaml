@@ -301,7 +301,8 @@ spec:
               volumeUID:
                 maxLength: 253
                 type: string
-                description: 'ReplaceServer: uid of the PVC that the server had.'
+                description: 'ReplaceServer: uid of the PVC that the server had. Restore: that of its
+                  empty PVC, which is replaced by one beside the backup.'
               keptVolume:
                 maxLength: 253
                 type: string

@@ -11,6 +11,7 @@ from onezone_operator import naming
 from onezone_operator.errors import OperatorError
 from onezone_operator.kube.apply import secret_data
 from onezone_operator.models import inventory
+from tests.operator.support.nodes import HOSTNAME, add_node
 from tests.operator.support.profiles import CLAIM, SECRET, production_zone, sync
 from tests.operator.support.settling import grown, settle, with_fitness
 
@@ -79,6 +80,14 @@ async def stall(world, reason):
     assert world.zone().status.condition("Stalled").status == "True"
     assert world.zone().status.condition("Degraded").status == "True"
     return world.zone().status.plan.message
+
+
+def ask_for_restore(world):
+    key = secret_data(world.objects["Secret", SECRET])["recovery_key"]
+    world.put_secret("onezone-recovery", recovery_key=key.decode())
+    source = {"backupRef": {"name": world.backups()[0].name}}
+    source["recoveryKeySecretRef"] = {"name": "onezone-recovery"}
+    world.ask("task", type="Restore", confirm=True, **source)
 
 
 async def wake(world):
@@ -285,11 +294,7 @@ async def test_lost_volumes_stall_with_the_command_that_helps(count, is_asleep):
         reason = "VolumesLost" if is_asleep else "DataLost"
         assert "kubectl onezone restore zone" in await stall(world, reason)
         assert names(world, VOLUME) == ([CLAIM] if is_asleep else [*PVCS, CLAIM])
-        key = secret_data(world.objects["Secret", SECRET])["recovery_key"]
-        world.put_secret("onezone-recovery", recovery_key=key.decode())
-        source = {"backupRef": {"name": world.backups()[0].name}}
-        source["recoveryKeySecretRef"] = {"name": "onezone-recovery"}
-        world.ask("task", type="Restore", confirm=True, **source)
+        ask_for_restore(world)
     await wake(world)
     assert len(world.rebuilds) == (count > 1)
 
@@ -333,3 +338,33 @@ async def test_only_the_operator_applies_the_retention_policy():
     world.declare(storage={})
     await settle(world)
     assert world.objects[VOLUME, PVCS[0]]["metadata"]["ownerReferences"] == []
+
+
+def tie(world, claim, node):
+    """Bind a PVC to a volume that only this node can mount."""
+    term = {"matchExpressions": [{"key": HOSTNAME, "operator": "In", "values": [node]}]}
+    affinity = {"required": {"nodeSelectorTerms": [term]}}
+    world.put("PersistentVolume", f"of-{claim}", {"spec": {"nodeAffinity": affinity}})
+    world.objects[VOLUME, claim]["spec"]["volumeName"] = f"of-{claim}"
+
+
+@pytest.mark.parametrize(
+    ("node", "is_empty", "server"),
+    [("n2", False, "zone-2"), ("n3", False, None), ("n3", True, "zone-0")],
+)
+async def test_a_restore_starts_only_where_the_backups_pvc_can_be_mounted(node, is_empty, server):
+    world = await build()
+    for number in range(4):
+        add_node(world, f"n{number}")
+    for number, claim in enumerate(PVCS):
+        world.kill_pod(f"zone-{number}")
+        tie(world, claim, f"n{number}")
+        world.disks[f"zone-{number}"].initialised = not is_empty
+    world.step()
+    tie(world, CLAIM, node)
+    before = world.objects[VOLUME, PVCS[0]]["metadata"]["uid"]
+    ask_for_restore(world)
+    await run(world, lambda: world.rebuilds or "No node can" in world.task("task").status.message)
+    assert world.task("task").status.server == server
+    assert (world.objects[VOLUME, PVCS[0]]["metadata"]["uid"] != before) == is_empty
+    assert server or len(names(world, "Pod")) == 3

@@ -506,3 +506,8 @@ def test_template_that_the_controller_has_not_seen_is_no_reason():
 def test_server_that_is_away_is_said():
     observed = build_observed(ZONE, reports=build_reports(silent=(2,)))
     assert wait_reason(ZONE, observed) == "ServerNotReady"
+
+
+def test_a_zone_whose_pod_is_terminating_is_not_called_healthy():
+    pods = (build_pod(0), build_pod(1), build_pod(2, is_terminating=True))
+    assert wait_reason(ZONE, build_observed(ZONE, pods=pods)) == "ServerNotReady"

@@ -522,6 +522,8 @@ class Servers(Cluster):
         )
 
     def check_delete_claim(self, name: str) -> None:
+        if self.is_confirmed() and not self.disks[name].initialised:
+            return
         if any(member.name == name for member in self.members):
             raise ViolationError(f"the volume of member {name} is deleted")
         tasks = [live for (kind, _), live in self.objects.items() if kind == naming.TASK_KIND]

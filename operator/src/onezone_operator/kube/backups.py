@@ -16,6 +16,7 @@ from onezone_operator.kube.refusals import read_job_refusal
 from onezone_operator.models.observed import Manifest, ObservedJob
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus
+from onezone_operator.models.onezonetask import OneZoneTask
 
 _WAITING_IS_NORMAL = frozenset({"ContainerCreating", "PodInitializing"})
 
@@ -56,6 +57,27 @@ async def lacks_backup_volume(
     except NotFound:
         return True
     return False
+
+
+async def read_source_claims(
+    kube: KubeApi, zone: OneZone, tasks: Sequence[OneZoneTask], backups: Sequence[OneZoneBackup]
+) -> list[Manifest]:
+    """Return the existing PVCs that a Restore task which has not started may restore from."""
+    pending = [
+        task
+        for task in tasks
+        if task.spec.type == "Restore" and not (task.is_started or task.is_finished)
+    ]
+    if not pending:
+        return []
+    named = {task.spec.backup_ref.name for task in pending if task.spec.backup_ref}
+    storages = [backup.status.storage for backup in backups if backup.name in named]
+    storages += [part.storage for part in (zone.spec.backup, zone.spec.archive) if part]
+    claims = []
+    for name in sorted({each.volume.claim_name for each in storages if each and each.volume}):
+        with contextlib.suppress(NotFound):
+            claims.append(await kube.get("PersistentVolumeClaim", zone.namespace, name))
+    return claims
 
 
 async def _jobs(

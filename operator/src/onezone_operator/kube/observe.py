@@ -19,7 +19,7 @@ from onezone_operator import naming
 from onezone_operator.errors import KindUnknown, NotFound
 from onezone_operator.kube.apply import read_secret, secret_data
 from onezone_operator.kube.authority import certificate_ends
-from onezone_operator.kube.backups import lacks_backup_volume, read_backup_facts
+from onezone_operator.kube.backups import lacks_backup_volume, read_backup_facts, read_source_claims
 from onezone_operator.kube.certificates import (
     parse_api_certificate,
     parse_authority,
@@ -170,7 +170,9 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         sealing=await observe_sealing(kube, zone, tasks),
         keys=observe_keys(zone, objects),
         nodes=await observe_nodes(kube, zone.namespace),
-        volume_affinity=await observe_volume_affinity(kube, zone.namespace, volumes),
+        volume_affinity=await observe_volume_affinity(
+            kube, zone.namespace, [*volumes, *await read_source_claims(kube, zone, tasks, backups)]
+        ),
     )
     sealing = naming.sealing_secret_name(zone.name)
     if zone.has_profile_key and (secret := await read_secret(kube, zone, sealing)):

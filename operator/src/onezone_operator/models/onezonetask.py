@@ -154,7 +154,8 @@ class OneZoneTaskStatus(RequestStatus):
     server_id: int | None = None
     """ReplaceServer: the id that the server had in the zone."""
     volume_uid: Annotated[Name | None, Field(alias="volumeUID")] = None
-    """ReplaceServer: uid of the PVC that the server had."""
+    """ReplaceServer: uid of the PVC that the server had. Restore: that of its empty PVC, which is
+    replaced by one beside the backup."""
     kept_volume: Name | None = None
     """ReplaceServer: the PersistentVolume that was kept."""
     former_leader: Name | None = None

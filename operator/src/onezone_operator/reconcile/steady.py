@@ -58,7 +58,7 @@ def plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> 
         if member.name in fenced:
             continue
         pod = observed.pod(member.name)
-        if member.name not in diagnosis.healthy or pod is None or not pod.ready:
+        if member.name not in diagnosis.healthy & observed.ready_servers:
             trouble = f": {pod.trouble}" if pod is not None and pod.trouble else ""
             return Wait(
                 "ServerNotReady",

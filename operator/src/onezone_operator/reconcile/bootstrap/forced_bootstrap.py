@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from onezone_operator import naming
+from onezone_operator.models.inventory import VOLUME
 from onezone_operator.models.memo import first_uid
 from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
@@ -23,13 +24,14 @@ from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.recovery import RecoveryTarget
 from onezone_operator.reconcile.allowlist import find_refused_location
 from onezone_operator.reconcile.bootstrap import federated, opening, point_in_time, source_check
+from onezone_operator.reconcile.bootstrap.restore_site import can_mount, find_empty_volume
 from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.servers.federation import explain_federation
 from onezone_operator.reconcile.servers.lost_volumes import find_deleted
 from onezone_operator.reconcile.servers.membership import known_size
-from onezone_operator.reconcile.steps import ApplyObjects, SetReplicas, Step, Wait
+from onezone_operator.reconcile.steps import ApplyObjects, DeleteObject, SetReplicas, Step, Wait
 from onezone_operator.reconcile.tasks import active_task, fail, report, start, succeed
 from onezone_operator.resources.children import (
     Shape,
@@ -138,7 +140,7 @@ def plan_forced_bootstrap(
     if live == replace(request, server="").text():
         return _plan_completion(zone, observed, diagnosis, task, now)
     if live != request.text():
-        return _plan_stop(zone, observed, request, shape)
+        return _plan_stop(zone, observed, task, request, shape)
     return _plan_start(zone, observed, diagnosis, request, shape)
 
 
@@ -169,9 +171,9 @@ def _begin(
     message = f"Rebuilding the zone from {server}"
     location = _source(zone, observed, task)
     history = point_in_time.pinned_history(task, diagnosis.leader)
-    return start(
-        task, message, now, server=server, preview=sentences, location=location, history=history
-    )
+    empty = find_empty_volume(observed, server, source_of_task(zone, observed, task))
+    record = {"location": location, "history": history, "volume_uid": empty and empty.uid}
+    return start(task, message, now, server=server, preview=sentences, **record)
 
 
 def _preview(
@@ -275,6 +277,11 @@ def _restore_preview(
     ordinal = naming.server_ordinal(zone.name, server)
     if ordinal is None or ordinal >= max(known_size(zone, diagnosis), 1):
         return f"{server} is no server of this zone", []
+    if not can_mount(observed, server, source):
+        return (
+            f"No node can mount both the PVC of {server} and that of the backup. Name another"
+            " server, or restore the backup as a new zone (kubectl onezone restore --as)"
+        ), []
     return "", [
         (
             f"All servers are stopped. The zone is rebuilt on {server}, at first its only member,"
@@ -296,9 +303,9 @@ def _choose_server(
 ) -> str:
     """Return the name of the server to rebuild on.
 
-    Unless the task names one, it is the first server for Restore. For RecoverQuorum, it has the
-    newest log of the answering voters with a usable database. In a closed copy, non-voters count
-    too.
+    Unless the task names one, it is the first server that can mount the backup for Restore. For
+    RecoverQuorum, it has the newest log of the answering voters with a usable database. In a closed
+    copy, non-voters count too.
     """
     if task.spec.server is not None:
         return task.spec.server
@@ -306,7 +313,10 @@ def _choose_server(
         return opening.candidates(zone, observed)[0].name
     if task.spec.type == "RecoverQuorum":
         return max(_answering(observed, diagnosis), key=_log_end).name
-    return naming.server_name(zone.name, 0)
+    source = source_of_task(zone, observed, task)
+    size = max(known_size(zone, diagnosis), 1)
+    servers = [naming.server_name(zone.name, ordinal) for ordinal in range(size)]
+    return next((name for name in servers if can_mount(observed, name, source)), servers[0])
 
 
 def _answering(observed: ObservedZone, diagnosis: Diagnosis) -> list[ServerReport]:
@@ -343,13 +353,14 @@ def live_request(zone: OneZone, observed: ObservedZone) -> str:
 
 
 def _plan_stop(
-    zone: OneZone, observed: ObservedZone, request: ForcedBootstrap, shape: Shape
+    zone: OneZone, observed: ObservedZone, task: OneZoneTask, request: ForcedBootstrap, shape: Shape
 ) -> Step:
     """Return the next step that prepares a rebuild.
 
-    Successive calls scale the StatefulSet to zero, wait until the pods are gone, reset the Raft
-    term on the leader's EndpointSlice, and write ``request`` to the ConfigMap. All servers stop
-    first, so that each reads the request when it starts.
+    Successive calls scale the StatefulSet to zero, wait until the pods are gone, delete an
+    empty PVC that the task has recorded, reset the Raft term on the leader's EndpointSlice, and
+    write ``request`` to the ConfigMap. All servers stop first, so that each reads the request when
+    it starts.
     """
     assert observed.statefulset is not None
     if observed.statefulset.replicas:
@@ -358,6 +369,9 @@ def _plan_stop(
     if observed.pods:
         names = ", ".join(sorted(pod.name for pod in observed.pods))
         return Wait("PodTerminating", f"Waiting until {names} is gone, to rebuild the zone")
+    for volume in observed.volumes:
+        if volume.uid == task.status.volume_uid and not volume.is_terminating:
+            return DeleteObject(VOLUME, volume.name, volume.uid, "which is empty")
     if observed.route is not None and observed.route.term:
         # The rebuilt zone continues with the term of its log, which may be much lower. Reset the
         # route's term, or the leader Service would keep pointing at the old leader.
