@@ -87,6 +87,16 @@ async def test_both_get_keys_and_addresses_and_a_settled_zone_is_not_written():
     assert world.calls == calls
 
 
+@pytest.mark.parametrize("is_https", [False, True])
+async def test_the_commands_that_fireedge_runs_find_the_zone_and_its_ca(is_https: bool):
+    world = await zone_with(tls={"enabled": is_https})
+    (container,) = template(world, FIREEDGE)["spec"]["containers"]
+    variables = {each["name"]: each["value"] for each in container["env"]}
+    assert variables["ONE_XMLRPC"] == settings(world, "fireedge")["one_xmlrpc"]
+    mounts = {each["name"]: each["mountPath"] for each in container["volumeMounts"]}
+    assert variables.get("ONE_CERT_DIR") == (mounts["tls"] if is_https else None)
+
+
 async def test_an_election_restarts_oneflow_and_logs_nobody_out():
     world = await zone_with(replicas=3)
     before = template(world, FIREEDGE), template(world, ONEFLOW)

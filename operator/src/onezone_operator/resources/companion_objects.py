@@ -48,7 +48,7 @@ def build_companion(zone: OneZone, companion: Companion, link: Link) -> tuple[Ma
             "labels": labels | {naming.MANAGED_BY_LABEL: naming.OPERATOR},
             "annotations": {naming.CONFIG_ANNOTATION: stamp},
         },
-        "spec": _pod(zone, companion, tuple(files)) | companion.pod(zone, link),
+        "spec": _pod(zone, companion, link, tuple(files)) | companion.pod(zone, link),
     }
     workload = {"selector": {"matchLabels": labels}, "template": adapt_pod(zone, template)}
     affinity, annotations = companion.service()
@@ -86,11 +86,11 @@ def _policy(zone: OneZone, companion: Companion) -> Json:
     )
 
 
-def _pod(zone: OneZone, companion: Companion, files: tuple[str, ...]) -> Json:
+def _pod(zone: OneZone, companion: Companion, link: Link, files: tuple[str, ...]) -> Json:
     """Build the companion's pod spec, with its keys, and ``files`` mounted from its ConfigMap."""
     spec = companion.spec(zone)
     assert spec is not None
-    environment = {"HOME": HOME}
+    environment = {"HOME": HOME} | companion.environment(zone, link)
     volumes: list[tuple[Json, Json]] = [
         ({"name": name, "emptyDir": {}}, {"mountPath": path}) for name, path in SCRATCH.items()
     ]

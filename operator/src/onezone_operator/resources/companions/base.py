@@ -106,6 +106,10 @@ class Companion(ABC):
         """Return why the companion cannot use ``api_url`` and how to fix that, or "" if it can."""
         return ""
 
+    def environment(self, zone: OneZone, link: Link) -> dict[str, str]:  # noqa: ARG002
+        """Return additional environment variables for the companion's container."""
+        return {}
+
     def pod(self, zone: OneZone, link: Link) -> Json:  # noqa: ARG002
         """Return additional fields for the companion's pod spec."""
         return {}

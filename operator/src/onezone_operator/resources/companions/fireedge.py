@@ -105,6 +105,11 @@ class FireEdge(Companion):
         """
         return sorted((oid, endpoint) for oid, (_, endpoint) in link.zones.items())
 
+    def environment(self, zone: OneZone, link: Link) -> dict[str, str]:
+        """Return the API's URL and CAs for ``onevm`` and ``onemarketapp``, which FireEdge runs."""
+        authorities = {"ONE_CERT_DIR": naming.TLS_DIRECTORY} if zone.api.is_https else {}
+        return {"ONE_XMLRPC": self.api_url(zone, link)} | authorities
+
     def pod(self, zone: OneZone, link: Link) -> Json:
         """Return the pod fields that spread pods over nodes, and resolve ENDPOINT to this zone."""
         selector = {"matchLabels": naming.companion_labels(zone.name, self.name)}
