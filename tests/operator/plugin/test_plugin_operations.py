@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import json
 import logging
 
@@ -21,6 +22,7 @@ from onezone_operator.errors import OperatorError, ZoneBusy, ZoneOutcomeUnknown,
 from onezone_operator.kube.observe import secret_data
 from onezone_operator.plugin import follow
 from onezone_operator.plugin import main as plugin
+from tests.operator.support.copies import CopiedWorld
 from tests.operator.support.kube_server import KubeServer
 from tests.operator.support.operations import DELETED
 from tests.operator.support.settling import grown, settle, watch, with_fitness
@@ -237,6 +239,29 @@ async def test_recover_shows_first_and_recovers_when_confirmed(run, server):
     assert "The zone was rebuilt from zone-1; all servers are back" in answer.stdout
     assert world.rebuilds == ["zone-1"]
     assert len(tasks(server)) == 1
+
+
+async def test_recover_waits_for_the_servers_of_a_new_copy(run, server, monkeypatch):
+    """A copy is Stalled, which the manual waits for, before its pods answer."""
+    world = server.world = CopiedWorld()
+    world.declare(replicas=3)
+    await settle(world)
+    world.become_copy({naming.KIND, "Secret", "PersistentVolumeClaim"})
+    start_pods = world.step
+
+    def step():
+        if tasks(server) and next(passes) > 10:
+            start_pods()
+
+    passes = itertools.count()
+    monkeypatch.setattr(world, "step", step)
+    for _ in range(10):
+        await world.run_pass()
+    assert world.zone().is_closed_copy
+    answer = await run("recover", "zone", "--confirm")
+    assert answer.exit_code == 0, answer.output
+    assert "Waiting for a server to answer" in answer.stderr
+    assert (len(world.rebuilds), world.is_inactive) == (1, True)
 
 
 async def test_recover_of_a_healthy_zone_does_nothing(run, server):

@@ -76,6 +76,8 @@ async def preview_first(
         task = await create(kube, zone, naming.TASK_KIND, kind.lower(), type=kind, **spec)
     end = time.monotonic() + seconds
     task = await _poll(kube, task, lambda each: bool(each.status.conditions), end)
+    if gather.parse_zone(zone).is_closed_copy:  # It asks for this task while its pods still start.
+        task = await _poll(kube, task, _is_assessed, end, tells=True)
     assert isinstance(task, OneZoneTask)
     if not task.status.conditions:
         return _timed_out(task)
@@ -94,6 +96,13 @@ async def preview_first(
     confirmed = await retried(functools.partial(_confirm, kube, task))
     rest = max(1.0, end - time.monotonic())
     return await follow(kube, confirmed, wait=wait, seconds=rest, output=output)
+
+
+def _is_assessed(task: Asked) -> bool:
+    """Return True if the task has its preview, or will get none without a user's help."""
+    assert isinstance(task, OneZoneTask)
+    is_stalled = any((it.type, it.status) == ("Stalled", "True") for it in task.status.conditions)
+    return bool(task.status.preview) or task.is_finished or is_stalled
 
 
 async def _confirm(kube: KubeReader, task: OneZoneTask) -> Asked:
