@@ -167,7 +167,8 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
     for _ in range(world.pod_stays + 2):
         world.step()
     # Servers load a new API certificate last, and a cache that is behind shows that later still.
-    for _ in range(IDLE_PASSES):
+    # A kill may also cost one of these passes.
+    for _ in range(IDLE_PASSES + 2):
         if not world.says_in_force():
             await world.run_pass()
             world.step()
