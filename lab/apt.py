@@ -36,6 +36,7 @@ PACKAGE_OF = {
     "openssl": "openssl",
     "ping": "iputils-ping",
     "promtool": "prometheus",
+    "redis-server": "redis-server",
     "shellcheck": "shellcheck",
     "skopeo": "skopeo",
     "slapd": "slapd",

@@ -22,7 +22,9 @@ from lab.processes import BenchmarkError
 
 __all__ = [
     "ACTIONLINT",
+    "ARGO_CD",
     "CERT_MANAGER",
+    "FLUX",
     "HELM",
     "KSTATUS",
     "KUBERNETES",
@@ -56,12 +58,14 @@ class GoProgram:
         source: folder with `go.mod` and `go.sum`, and with `main.go` if the program is our own.
         package: its import path; None for a program that `kindlab` builds.
         flags: for `go build`.
+        toolchain: the Go release that compiles it, if it needs a newer one than the project does.
     """
 
     name: str
     source: Path
     package: str | None = "."
     flags: tuple[str, ...] = QUICK_BUILD
+    toolchain: str | None = None
 
     @property
     def path(self) -> Path:
@@ -88,7 +92,7 @@ class GoProgram:
         Raises:
             NotBuilt: Go is missing, or the modules cannot be downloaded.
         """
-        environment = _environment()
+        environment = _environment(self.toolchain)
         if self.package is None:  # kindlab checks by itself whether it is up to date.
             if subprocess.run([KINDLAB, self.name], env=environment, check=False).returncode:
                 raise NotBuilt(f"{self.name} was not compiled")
@@ -108,13 +112,13 @@ class GoProgram:
         """Run a command that compiles, and count the packages that the compiler names."""
         started = reported = time.monotonic()
         print(f"compiling {self.name}, once", flush=True)
-        packages = len(self._go("list", "-e", "-deps", "-tags", "tools", "./...").splitlines())
-        environment = _environment() | {"GOFLAGS": f"{os.environ.get('GOFLAGS', '')} -v".strip()}
+        packages = len(self._go("list", "-e", "-deps", command[-1]).splitlines())
+        verbose = {"GOFLAGS": f"{os.environ.get('GOFLAGS', '')} -v".strip()}
         lines: list[str] = []
         with subprocess.Popen(
             command,
             cwd=self.source,
-            env=environment,
+            env=_environment(self.toolchain) | verbose,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -136,7 +140,7 @@ class GoProgram:
         done = subprocess.run(
             ["go", *words],
             cwd=self.source,
-            env=_environment(),
+            env=_environment(self.toolchain),
             capture_output=True,
             text=True,
             check=False,
@@ -161,6 +165,14 @@ NFPM = GoProgram(
     "nfpm", ROOT / "packaging" / "nfpm", "github.com/goreleaser/nfpm/v2/cmd/nfpm", ("-trimpath",)
 )
 """Optimised, since it compresses whole packages."""
+FLUX = tuple(
+    GoProgram(
+        name, ROOT / "tests" / "gitops" / "flux", f"github.com/fluxcd/{name}", toolchain="go1.27.3"
+    )
+    for name in ("source-controller", "kustomize-controller", "helm-controller")
+)
+"""Flux's controllers, in one module so that what they share compiles once."""
+ARGO_CD = GoProgram("argocd", ROOT / "tests" / "gitops" / "argocd")
 
 
 @contextmanager
@@ -172,20 +184,19 @@ def _alone(lock: Path) -> Iterator[None]:
         yield
 
 
-def _environment() -> dict[str, str]:
+def _environment(toolchain: str | None) -> dict[str, str]:
     search = f"{os.environ.get('PATH', '')}:/usr/local/go/bin"
     if shutil.which("go", path=search) is None:
         raise NotBuilt("there is no Go compiler")
-    return {**os.environ, "PATH": search, "CGO_ENABLED": "0", "GOGC": "400"}
+    chosen = {"GOTOOLCHAIN": toolchain} if toolchain else {}
+    return {**os.environ, "PATH": search, "CGO_ENABLED": "0", "GOGC": "400", **chosen}
 
 
 def main() -> None:
-    """Compile the programs that the command line names, or all."""
-    known = {
-        program.name: program
-        for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER, ACTIONLINT, KSTATUS, NFPM)
-    }
-    for program in (known[name] for name in sys.argv[1:] or known):
+    """Compile the programs that the command line names, or all but the largest."""
+    usual = (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER, ACTIONLINT, KSTATUS, NFPM)
+    known = {program.name: program for program in (*usual, *FLUX, ARGO_CD)}
+    for program in [known[name] for name in sys.argv[1:]] or usual:
         try:
             program.build()
         except NotBuilt as error:

@@ -31,6 +31,12 @@ data:
     if holds.Stalled then
       return health(holds.Stalled.reason == "Paused" and "Suspended" or "Degraded", holds.Stalled)
     end
+    if holds.Reconciling and holds.Reconciling.reason == "ZoneUnavailable" then
+      local zone, why = "OneZone " .. obj.spec.zoneRef.name, holds.Reconciling.message
+      if why == zone .. " is hibernated" or why == zone .. " is paused" then
+        return health("Suspended", holds.Reconciling)
+      end
+    end
     if holds.Reconciling then
       return health(suspends[holds.Reconciling.reason] and "Suspended" or "Progressing", holds.Reconciling)
     end

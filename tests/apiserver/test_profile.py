@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import subprocess
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from lab.goprograms import KUBERNETES
+from lab.goprograms import HELM, KUBERNETES
 from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import wait_until
 
@@ -68,6 +69,24 @@ def test_only_a_false_in_an_applied_manifest_wins(lab: Lab, side: str):
         apply(zone(namespace, exported | {"logLevel": "debug"}), [])
         apply(zone(namespace, {"replicas": 1}), [])
         assert not {"profile", "sealing", "backup"} & lab.zone(namespace, "zone")["spec"].keys()
+    finally:
+        lab.end(operator)
+        lab.api.request("DELETE", f"{ZONES}/namespaces/{namespace}/onezones")
+
+
+def test_a_false_in_a_chart_of_helm_3_does_not_win(lab: Lab, tmp_path: Path):
+    namespace = "profile-helm"
+    lab.api.make_namespace(namespace)
+    (tmp_path / "templates").mkdir()
+    (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: zone, version: 1.0.0}")
+    (tmp_path / "templates" / "zone.yaml").write_text(json.dumps(zone(namespace, PROFILE | OFF)))
+    login = lab.api.kubeconfig("profile", groups=("system:masters",))
+    helm = [HELM.binary(), f"--kubeconfig={login}", "-n", namespace]
+    operator = lab.operator(namespace, namespaces=namespace, steady_seconds="1")
+    try:
+        subprocess.run([*helm, "install", "zone", tmp_path], check=True, capture_output=True)
+        wait_until(lambda: "profile" in lab.zone(namespace, "zone")["status"], "a profile", 180)
+        assert lab.zone(namespace, "zone")["status"]["profile"]["turnedOff"] == []
     finally:
         lab.end(operator)
         lab.api.request("DELETE", f"{ZONES}/namespaces/{namespace}/onezones")

@@ -7,6 +7,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
+import yaml
 
 from lab import history
 from tests.e2e import kube, onezones, timeouts
@@ -27,6 +28,7 @@ USER 10001:10001
 """Every release has the module oned.cli.onedb. The wheels are dependencies that only it has."""
 
 SOURCES = {"oned": "oned/src/oned", "operator": "operator/src/onezone_operator"}
+TAG = yaml.safe_load((clusters.CHART / "Chart.yaml").read_text())["appVersion"]
 
 
 def image_of(zone: onezones.Zone) -> str:
@@ -41,6 +43,25 @@ def former_image(cluster: clusters.Cluster, present: str, commit: str, folder: P
     workers = ",".join(set(kube.nodes()) - {kube.entry_node()})
     load = ("kind", "load", "docker-image", "--name", cluster.kind_name, "--nodes", workers)
     kube.run(*load, name, seconds=timeouts.ZONE_READY)
+    return name
+
+
+def load_both_releases(
+    cluster: clusters.Cluster, present: dict[str, str], release: str, folder: Path
+) -> None:
+    """Give the workers the default images of this checkout's chart, and of an earlier release's."""
+    for name in present.values():
+        retag(name, TAG)
+        former = former_image(cluster, name, history.RELEASES[release], folder)
+        for tag in (f"{release}.0", f"{release}.0-dev"):  # Charts before 0.6 name the second.
+            retag(former, tag)
+
+
+def retag(source: str, tag: str) -> str:
+    """Give an image another tag on the workers, and return its new name."""
+    name = f"{source.rpartition(':')[0]}:{tag}"
+    for node in set(kube.nodes()) - {kube.entry_node()}:
+        kube.docker("exec", node, "ctr", "-n=k8s.io", "images", "tag", "--force", source, name)
     return name
 
 

@@ -22,7 +22,7 @@ import yaml
 from lab import history
 from oned.model.tables.levels import Level
 from tests.e2e import clients, https, kube, onezones, timeouts
-from tests.e2e.releases import former_image, image_of
+from tests.e2e.releases import TAG, image_of, load_both_releases, retag
 from tests.e2e.writer import Writer
 from tests.e2e.zones_with_buckets import ask
 from tools.artifacts import images
@@ -35,7 +35,6 @@ NEWER = "0.7.999"
 LEVELS = {"0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7}
 """The releases that are upgraded from, with their zone levels."""
 AUDIT_DAYS = 7
-TAG = yaml.safe_load((clusters.CHART / "Chart.yaml").read_text())["appVersion"]
 FINALIZERS = "onezones.onezone.dev/finalizers"
 MARK = "example.org/upgrade"
 """An annotation of the leader Service, that the spec asks for."""
@@ -114,14 +113,6 @@ def image() -> str:
 def make_newer_image() -> str:
     """The operator's image under a later tag, on the nodes."""
     return retag(image(), NEWER)
-
-
-def retag(source: str, tag: str) -> str:
-    """Give an image another tag on the workers, and return its new name."""
-    name = f"{source.rpartition(':')[0]}:{tag}"
-    for node in set(kube.nodes()) - {kube.entry_node()}:
-        kube.docker("exec", node, "ctr", "-n=k8s.io", "images", "tag", "--force", source, name)
-    return name
 
 
 def leading_image() -> str:
@@ -215,11 +206,9 @@ def release(
     request: pytest.FixtureRequest,
 ) -> Iterator[str]:
     """An earlier release's CRDs, chart and operator, which manages only this test's namespace."""
-    present, commit = images.build(), history.RELEASES[request.param]
-    for name in present.values():
-        retag(name, TAG)
-        retag(former_image(cluster, name, commit, tmp_path), f"{request.param}.0-dev")
-    history.extract(commit, tmp_path, "charts", "crds")
+    present = images.build()
+    load_both_releases(cluster, present, request.param, tmp_path)
+    history.extract(history.RELEASES[request.param], tmp_path, "charts", "crds")
     slowly = {"seconds": timeouts.OPERATOR_READY}
     kube.run("helm", "uninstall", clusters.RELEASE, *WHERE, "--wait", **slowly)
     try:

@@ -7,6 +7,7 @@ import re
 import pytest
 
 from lab.goprograms import ROOT
+from onezone_operator.fixtures.outage import find_zone_outage
 from onezone_operator.models.crd import DEFINITIONS
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile import build_status, plan
@@ -75,6 +76,24 @@ def test_zones(spec, facts, expected):
     observed = build_observed(build_zone() if "storage" in spec else zone, **facts)
     status = build_status(zone, observed, plan(zone, observed, NOW), NOW)
     assert judged("OneZone", 3, status.model_dump(by_alias=True, exclude_none=True)) == expected
+
+
+@pytest.mark.parametrize("field", ["hibernated", "paused"])
+def test_a_fixture_of_a_resting_zone_holds_back_no_tool(field):
+    zone = build_zone(**{field: True})
+
+    def health(message):
+        verdicts = Standing.reconciling("ZoneUnavailable", message).verdicts
+        conditions = [it.model_dump(by_alias=True) for it in as_conditions(verdicts, (), 1, NOW)]
+        live = {"kind": "OneUser", "metadata": {"generation": 1}}
+        live["spec"] = {"zoneRef": {"name": zone.name}}
+        return argo_cd(live | {"status": {"observedGeneration": 1, "conditions": conditions}})
+
+    message = find_zone_outage(zone).message
+    assert health(message) == ["Suspended"]
+    assert health("There is no OneZone zone") == ["Progressing"]
+    (pattern,) = re.findall(r"matches\('(.*)'\)", (ROOT / "examples/gitops/flux.yaml").read_text())
+    assert re.search(pattern, message)
 
 
 def test_tasks():

@@ -61,6 +61,15 @@ KUBERNETES = (
         inputs=(*CLUSTER, *ZONE),
     ),
     on_kind(
+        "kind-gitops",
+        "Flux and Argo CD install, upgrade, change and prune the operator and its zones",
+        files("tests/e2e", "gitops"),
+        "Flux",
+        "Argo CD",
+        "Redis",
+        inputs=(*CLUSTER, "gitops-tools"),
+    ),
+    on_kind(
         "kind-federation",
         "zones federate behind their policies; a master is restored, a slave joins again, and"
         " a standby replaces a deleted master",

@@ -41,6 +41,9 @@ PREPARATIONS = {
     "S3 server": "-m lab.goprograms versitygw",
     "cert-manager": "-m lab.goprograms certmanager",
     "kstatus": "-m lab.goprograms kstatus",
+    "Flux": "-m lab.goprograms source-controller kustomize-controller helm-controller",
+    "Argo CD": "-m lab.goprograms argocd",
+    "Redis": "-m lab.apt redis-server",
     "Lua": "-m lab.apt lua5.1",
     "Traefik": "-m lab.conda traefik",
 }
