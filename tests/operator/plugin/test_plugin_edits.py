@@ -84,8 +84,10 @@ async def test_the_fields_of_an_earlier_plugin_lose_their_manager(server, run):
 
 def test_a_secret_value_is_not_printed():
     live = {"kind": "Secret", "metadata": {"name": "keys", **FLUX}}
-    change = {"data": {"sealing_key": "c2VjcmV0"}}
-    assert "c2VjcmV0" not in build_advice(live, change)
+    text = build_advice(live, {"data": {"id_ed25519": "c2VjcmV0", "known_hosts": "aG9zdA=="}})
+    assert "c2VjcmV0" not in text
+    assert "copy that field from Secret keys" in text
+    assert "known_hosts: aG9zdA==" in text
     assert "remove that field" in build_advice(live, {"data": {"recovery_key": None}})
 
 

@@ -40,7 +40,7 @@ async def retried(attempt: Callable[[], Awaitable[T]]) -> T:
 async def edit(
     kube: KubeReader, kind: str, live: Manifest, change: Manifest, *, must_last: bool = False
 ) -> Manifest:
-    """Change one field of the object that was read as ``live``, and return the updated object.
+    """Merge ``change`` into the object that was read as ``live``, and return the updated object.
 
     Prints the advice of ``build_advice`` to the error output. Fields that an earlier plugin has set
     lose their manager, so that Flux leaves them alone.

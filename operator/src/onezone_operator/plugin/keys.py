@@ -14,13 +14,14 @@ import click
 from onezone_operator import naming
 from onezone_operator.errors import Forbidden, Invalid
 from onezone_operator.kube import KubeReader
-from onezone_operator.kube.apply import add_to_secret, create_secret, read_secret, secret_data
+from onezone_operator.kube.apply import create_secret, read_secret, secret_data
 from onezone_operator.kube.authority import create_authority
 from onezone_operator.kube.keys import create_login, create_one_key
 from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.models.inventory import AUTHORITY, LOGIN, ONE_KEY, SSH_KEY, Irreplaceable
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.plugin import completion, gather
+from onezone_operator.plugin.edits import edit, retried
 from onezone_operator.plugin.sealed_files import read_bundle
 from onezone_operator.plugin.sealing import read_key_file
 from onezone_operator.plugin.session import Login, login_from, login_options, now, run
@@ -153,14 +154,23 @@ async def _restore(
     values = sources[place][key] if place else _KEYS[key].generate(zone, uuid)
     # The operator copies one_key from the login's Secret to the servers', with their certificates.
     name = zone.auth_secret_name if key in {LOGIN, ONE_KEY} else key.name(zone.name)
-    if (live := await read_secret(kube, zone, name)) is not None:
-        await add_to_secret(kube, zone, live, values)
-    elif key is AUTHORITY:
-        marks = {naming.UUID_ANNOTATION: uuid, naming.BOOTSTRAPPED_ANNOTATION: "true"}
-        kind = "kubernetes.io/tls"
-        await create_secret(kube, zone, name, values, live=None, annotations=marks, kind=kind)
-    else:
-        await create_secret(kube, zone, name, values, live=None, owned=False)
+    lost = secret_data(await read_secret(kube, zone, name)).get(_KEYS[key].entry)
+
+    async def write() -> None:
+        """Add the key to its Secret, or create that. Refuse if the key has returned meanwhile."""
+        if (live := await read_secret(kube, zone, name)) is not None:
+            if secret_data(live).get(_KEYS[key].entry) != lost:
+                raise click.ClickException(f"Secret {name} has a key again, and was left alone")
+            data = {entry: base64.b64encode(value).decode() for entry, value in values.items()}
+            await edit(kube, "Secret", live, {"data": data})
+        elif key is AUTHORITY:
+            marks = {naming.UUID_ANNOTATION: uuid, naming.BOOTSTRAPPED_ANNOTATION: "true"}
+            kind = "kubernetes.io/tls"
+            await create_secret(kube, zone, name, values, live=None, annotations=marks, kind=kind)
+        else:
+            await create_secret(kube, zone, name, values, live=None, owned=False)
+
+    await retried(write)
     if place:
         click.echo(f"Restored {key.holds} from {place}.")
     else:

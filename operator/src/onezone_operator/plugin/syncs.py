@@ -24,12 +24,17 @@ _TOOLS = {
 
 
 def build_advice(before: Manifest, change: Manifest, *, must_last: bool = False) -> str | None:
-    """Return what a sync does to ``change``, a merge patch of one field, and its lines for Git.
+    """Return what a sync does to each field of the merge patch ``change``, and the lines for Git.
 
     ``before`` is the object without the change. The result is None if no tool manages the object
-    and no applied manifest sets the field, unless the change ``must_last``.
+    and no applied manifest sets such a field, unless the change ``must_last``.
     """
-    path, value = _only_field(change)
+    texts = (_advise(before, path, value, must_last=must_last) for path, value in _fields(change))
+    return "\n".join(filter(None, texts)) or None
+
+
+def _advise(before: Manifest, path: list[str], value: Any, *, must_last: bool) -> str | None:
+    """Return the advice of ``build_advice`` for one field."""
     field = ".".join(path)
     subject = f"{before['kind']} {before['metadata']['name']}"
     tool = _find_tool(before["metadata"])
@@ -45,17 +50,19 @@ def build_advice(before: Manifest, change: Manifest, *, must_last: bool = False)
         return f"{effect}\nTo make it last, remove that field from the manifest of {subject}."
     if before["kind"] == "Secret" and path[-1] != naming.KNOWN_HOSTS_KEY:  # Only that is public.
         return f"{effect}\nTo make it last, copy that field from {subject} into its manifest."
-    lines = yaml.safe_dump(change).rstrip()
+    for key in reversed(path):
+        value = {key: value}
+    lines = yaml.safe_dump(value).rstrip()
     return f"{effect}\nTo make it last, put this into the manifest of {subject}:\n\n{lines}\n"
 
 
-def _only_field(change: Manifest) -> tuple[list[str], Any]:
-    """Return the path and the value of the field that a merge patch sets."""
-    ((key, value),) = change.items()
-    if not isinstance(value, dict):
-        return [key], value
-    path, value = _only_field(value)
-    return [key, *path], value
+def _fields(change: Manifest) -> Iterator[tuple[list[str], Any]]:
+    """Yield the path and the value of each field that a merge patch sets."""
+    for key, value in change.items():
+        if isinstance(value, dict):
+            yield from (([key, *path], below) for path, below in _fields(value))
+        else:
+            yield [key], value
 
 
 def _find_tool(metadata: Manifest) -> str | None:
