@@ -30,6 +30,7 @@ __all__ = [
     "KUBERNETES",
     "NFPM",
     "S3_SERVER",
+    "VELERO",
     "GoProgram",
     "NotBuilt",
 ]
@@ -173,6 +174,15 @@ FLUX = tuple(
 )
 """Flux's controllers, in one module so that what they share compiles once."""
 ARGO_CD = GoProgram("argocd", ROOT / "tests" / "gitops" / "argocd")
+_VELERO = ROOT / "tests" / "velero"
+VELERO = (
+    GoProgram("velero", _VELERO, "github.com/vmware-tanzu/velero/cmd/velero"),
+    GoProgram(
+        "velero-aws", _VELERO, "github.com/vmware-tanzu/velero-plugin-for-aws/velero-plugin-for-aws"
+    ),
+    GoProgram("velero-kind", _VELERO),
+)
+"""Velero, its plugin for S3, and ours for snapshots of kind's volumes."""
 
 
 @contextmanager
@@ -195,7 +205,7 @@ def _environment(toolchain: str | None) -> dict[str, str]:
 def main() -> None:
     """Compile the programs that the command line names, or all but the largest."""
     usual = (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER, ACTIONLINT, KSTATUS, NFPM)
-    known = {program.name: program for program in (*usual, *FLUX, ARGO_CD)}
+    known = {program.name: program for program in (*usual, *FLUX, ARGO_CD, *VELERO)}
     for program in [known[name] for name in sys.argv[1:]] or usual:
         try:
             program.build()

@@ -79,6 +79,7 @@ INPUT_GROUPS = {
     "kind": ("lab/kindlab/", "kind-config.yaml"),
     "go-programs": ("tests/certmanager/", "tests/s3/go.", "tests/s3/tools.go"),
     "gitops-tools": ("tests/gitops/flux/", "tests/gitops/argocd/"),
+    "velero": ("tests/velero/",),
     "repository": (
         *("tools/", "lab/", "proof/", "benchmarks/", "tests/parts/", ".ci/", ".github/"),
         *("Makefile", "pyproject.toml", ".importlinter", ".gitignore", "LICENSE"),

@@ -97,6 +97,23 @@ KUBERNETES = (
         inputs=(*CLUSTER, "api", "console", "browser"),
     ),
     on_kind(
+        "kind-fireedge",
+        "OpenNebula's FireEdge in the operator's pods, behind Traefik, through a failover. "
+        "Skipped unless `FIREEDGE_DIR` names a `src/fireedge` whose server is built",
+        files("tests/e2e", "fireedge"),
+        "OpenSSH",
+        "Traefik",
+        inputs=(*CLUSTER, "api", "cli"),
+    ),
+    on_kind(
+        "kind-velero",
+        "the manual's recipes for Velero, with S3 and a plugin that snapshots kind's volumes",
+        files("tests/e2e", "velero"),
+        "S3 server",
+        "Velero",
+        inputs=(*CLUSTER, "database", "server", "go-programs", "velero"),
+    ),
+    on_kind(
         "kind-features",
         "the other tests on Kubernetes: scaling, TLS, policies, `spec.config`, the console, "
         "LDAP, VMs, the docs' commands",

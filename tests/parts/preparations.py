@@ -44,6 +44,7 @@ PREPARATIONS = {
     "Flux": "-m lab.goprograms source-controller kustomize-controller helm-controller",
     "Argo CD": "-m lab.goprograms argocd",
     "Redis": "-m lab.apt redis-server",
+    "Velero": "-m lab.goprograms velero velero-aws velero-kind",
     "Lua": "-m lab.apt lua5.1",
     "Traefik": "-m lab.conda traefik",
 }
