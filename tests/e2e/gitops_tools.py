@@ -203,7 +203,9 @@ class ArgoCd(Tool):
             "application-controller", ARGO_CD.binary(), "argocd-application-controller", cache,
             f"--namespace={self.NAMESPACE}", f"--repo-server=127.0.0.1:{port}",
             "--repo-server-plaintext", f"--metrics-port={metrics[1]}",
-            "--persist-resource-health", "--self-heal-timeout-seconds=1", **outside,
+            "--persist-resource-health", "--self-heal-timeout-seconds=1",
+            # It notices only at its next refresh that a new CRD is established.
+            "--app-resync=20", "--app-resync-jitter=0", **outside,
         )  # fmt: skip
 
     def _configure(self) -> None:
