@@ -100,7 +100,7 @@ def test_a_refused_upgrade():
         (
             {},
             {"pods": (build_pod(0), build_pod(1), replace(OLD_PODS[2], is_terminating=True))},
-            ("Reconciling", "ServersNotReady"),
+            ("Reconciling", "ServerNotReady"),
         ),
         ({}, {"pods": (build_pod(0), build_pod(1))}, ("Reconciling", "ServerNotReady")),
         (window("0 3 * * *"), {}, IN_FORCE),
