@@ -202,6 +202,14 @@ class Zone:
         secret = kube.kubectl_json("-n", self.namespace, "get", "secret", reference["name"])
         return base64.b64decode(secret["data"]["one_auth"]).decode().strip()
 
+    def share_key(self) -> dict[str, Any]:
+        """Return the spec that gives a zone restored from a plain backup this one's one_key."""
+        peers = kube.kubectl_json("-n", self.namespace, "get", "secret", f"{self.name}-peers")
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "onezone-restored"}}
+        secret["data"] = {"one_key": peers["data"]["one_key"]}
+        kube.apply(secret | {"stringData": {"one_auth": "oneadmin:its-own"}}, "-n", self.namespace)
+        return {"credentialsSecretRef": {"name": "onezone-restored"}}
+
     def url(self) -> str:
         """The leader Service from outside of the cluster: a port of a node that no test breaks."""
         service = kube.kubectl_json("-n", self.namespace, "get", "service", self.name)

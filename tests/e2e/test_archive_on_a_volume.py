@@ -57,7 +57,9 @@ def test_a_new_zone_and_a_task_restore_only_the_first_of_two_writes(namespace: s
     wait_until_archived(zone)
 
     restore = {"archive": {"zoneName": "first", "time": between}, "storage": STORAGE}
-    second = zone_of(namespace, "second", 1, bootstrap={"restore": restore}, **shared)
+    second = zone_of(
+        namespace, "second", 1, bootstrap={"restore": restore}, **shared, **zone.share_key()
+    )
     assert names(second) == ["kept"]
     kube.kubectl("-n", namespace, "delete", "onezone", "second")
 

@@ -35,6 +35,7 @@ def test_a_new_zone_begins_with_a_backup_of_one_that_is_gone(namespace: str) -> 
     assert status["verified"] is True
     if zone.leader() == leader:
         assert status["server"] != leader
+    key = zone.share_key()
     kube.kubectl("-n", namespace, "delete", "onezone", "first", "--wait", seconds=timeouts.DELETED)
 
     def is_gone() -> bool:
@@ -45,7 +46,7 @@ def test_a_new_zone_begins_with_a_backup_of_one_that_is_gone(namespace: str) -> 
 
     kube.wait_until("the first zone and its volumes are gone", is_gone, timeouts.DELETED)
     restore = {"restore": {"backupRef": {"name": "now"}}}
-    again = onezones.make(namespace, manifest("second", bootstrap=restore), 3)
+    again = onezones.make(namespace, manifest("second", bootstrap=restore, **key), 3)
     for server in again.pods():
         held = again.documents(server)
         assert before.items() <= held.items(), f"{server} lacks acknowledged writes"

@@ -97,7 +97,7 @@ def test_a_zone_goes_into_a_bucket_and_another_comes_out(
 
     # By the location alone, as in another cluster.
     restore = {"location": taken["location"], "storage": storage}
-    again = zone_of(namespace, "second", 3, bootstrap={"restore": restore})
+    again = zone_of(namespace, "second", 3, bootstrap={"restore": restore}, **zone.share_key())
     leader = zone.leader()
     wanted = zone.documents(leader), users(zone, leader)
     assert writer.acknowledged.items() <= wanted[0].items()

@@ -29,7 +29,8 @@ def test_a_new_zone_and_a_task_restore_only_the_first_of_two_writes(
     (window,) = windows(zone)
 
     restore = {"archive": {"zoneName": "first", "time": between}, "storage": storage}
-    assert names(zone_of(namespace, "second", 1, bootstrap={"restore": restore})) == ["kept"]
+    second = zone_of(namespace, "second", 1, bootstrap={"restore": restore}, **zone.share_key())
+    assert names(second) == ["kept"]
     kube.kubectl("-n", namespace, "delete", "onezone", "second")
 
     for point, reason in (({"time": between[:19]}, "time"), ({}, "one of time, index and latest")):

@@ -150,7 +150,8 @@ def plan_unusable_keys(zone: OneZone, observed: ObservedZone, diagnosis: Diagnos
     if not diagnosis.healthy <= faults.keys():
         return Wait("KeysSpreading", text, is_slow=True)
     advice = (
-        "Correct the Secret; pods see that within two minutes. If one_key is lost for good, run"
+        "Pods see a corrected Secret within two minutes. one_key belongs in Secrets"
+        f" {secret} and {ONE_KEY.name(zone.name)}. If it is lost for good, run"
         f" 'kubectl exec {diagnosis.leader.name} -n {zone.namespace} -- onezone adopt-key --lost'"
     )
     return Wait("KeysUnusable", f"{text}. {advice}", is_trouble=True, is_slow=True)
