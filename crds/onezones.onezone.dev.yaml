@@ -331,8 +331,10 @@ spec:
                     properties:
                       whenDeleted:
                         default: Retain
-                        description: When the OneZone is deleted. Retain also keeps the Secret with oneadmin's
-                          credentials, and a new OneZone with the same name uses the volumes again.
+                        description: 'When the OneZone is deleted. Retain also keeps the Secret with oneadmin''s
+                          credentials, and a new OneZone with the same name uses the volumes again. After
+                          a change, wait until the zone is Reconciled before you delete it: until then,
+                          the former value applies.'
                         enum:
                         - Retain
                         - Delete

@@ -124,7 +124,7 @@ reasons:
     means: The OneZoneBackup in `spec.bootstrap.restore` does not exist, or has not succeeded.
     do: 'Check the name: `kubectl get onezonebackups`.'
   BackupsLost:
-    means: The profile's PVC for backups is gone. No backup is taken.
+    means: The profile's PVC for backups is deleted. No backup is taken.
     do: "[Bring it back, or give up its backups](../how-to/lost-objects.md#the-pvc-of-backups)."
   BadSchedule:
     means: '`spec.backup.schedule` or its time zone is not valid.'

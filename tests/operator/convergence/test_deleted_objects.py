@@ -193,6 +193,9 @@ async def test_another_one_key_in_the_login_never_replaces_the_servers():
     world.declare(replicas=3)
     await stall(world, "KeysUnusable")
     assert world.objects["Secret", "zone-peers"]["data"][naming.ONE_KEY] == key
+    del world.objects["Secret", "zone-peers"]
+    await stall(world, "KeysUnusable")
+    assert world.objects["Secret", "zone-peers"]["data"][naming.ONE_KEY] == key
 
 
 async def test_an_expired_ca_is_still_replaced_by_deleting_it():
@@ -312,6 +315,8 @@ async def test_hibernating_an_empty_zone_does_not_hide_the_loss():
 async def test_the_pvc_of_backups_is_not_created_again_until_they_are_given_up():
     world = await build()
     (backup,) = world.backups()
+    world.objects[VOLUME, CLAIM]["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    assert "reclaim policy to Retain now" in await stall(world, "BackupsLost")
     del world.objects[VOLUME, CLAIM]
     world.put(naming.BACKUP_KIND, "next", {"spec": {"zoneRef": {"name": "zone"}}})
     assert f"delete onezonebackup -n front {backup.name}'" in await stall(world, "BackupsLost")

@@ -92,3 +92,18 @@ async def test_a_wrong_file_changes_nothing(world, run, tmp_path, *, file, chang
     result = await run(*FROM_BACKUP, "--new")
     assert (result.exit_code, any(values(world).values())) == (2, False), result.output
     assert said in result.output
+
+
+async def test_the_backup_of_another_zone_with_the_same_name_is_refused(world, run):
+    world.objects["OneZone", "zone"]["status"]["zoneUUID"] = "another"
+    result = await run(*FROM_BACKUP)
+    assert (result.exit_code, any(values(world).values())) == (2, False), result.output
+    assert "is of another zone" in result.output
+
+
+async def test_a_lost_sealing_key_is_not_replaced_by_mistake(world, run, tmp_path):
+    del world.objects["Secret", SECRET]
+    (tmp_path / "other.key").write_text(create_recovery_key())
+    result = await run("seal", "zone", "--recovery-key", "other.key")
+    assert (result.exit_code, "sealed with another key" in result.output) == (1, True)
+    assert (await run("seal", "zone", "--recovery-key", "zone.key")).exit_code == 0

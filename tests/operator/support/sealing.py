@@ -75,7 +75,8 @@ class SealedWorld(World):
             key, file = Path(directory, "key"), Path(directory, "zone.bck")
             key.write_bytes(mounted[keys.SEALING_KEY])
             file.write_bytes(b"the database")
-            backups.seal(file, file, backups.Manifest(files=files), keys.SealingKey.read(key))
+            manifest = backups.Manifest(self.zone().status.zone_uuid, files=files)
+            backups.seal(file, file, manifest, keys.SealingKey.read(key))
             self.files[report["location"]] = file.read_bytes()
         return report
 

@@ -59,6 +59,20 @@ async def lacks_backup_volume(
     return False
 
 
+async def is_backup_volume_deleted(
+    kube: KubeApi, zone: OneZone, backups: Sequence[OneZoneBackup]
+) -> bool:
+    """Return True if the profile's PVC is deleted, and only the pods of finished Jobs keep it."""
+    if not (zone.has_profile_volume and backups):
+        return False
+    name = naming.backup_claim_name(zone.name)
+    try:
+        claim = await kube.get("PersistentVolumeClaim", zone.namespace, name)
+    except NotFound:
+        return False
+    return bool(claim["metadata"].get("deletionTimestamp"))
+
+
 async def read_source_claims(
     kube: KubeApi, zone: OneZone, tasks: Sequence[OneZoneTask], backups: Sequence[OneZoneBackup]
 ) -> list[Manifest]:

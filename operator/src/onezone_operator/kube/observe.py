@@ -19,7 +19,12 @@ from onezone_operator import naming
 from onezone_operator.errors import KindUnknown, NotFound
 from onezone_operator.kube.apply import read_secret, secret_data
 from onezone_operator.kube.authority import certificate_ends
-from onezone_operator.kube.backups import lacks_backup_volume, read_backup_facts, read_source_claims
+from onezone_operator.kube.backups import (
+    is_backup_volume_deleted,
+    lacks_backup_volume,
+    read_backup_facts,
+    read_source_claims,
+)
 from onezone_operator.kube.certificates import (
     parse_api_certificate,
     parse_authority,
@@ -160,6 +165,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         backups=_relevant_backups(zone, tasks, backups),
         jobs=jobs,
         lacks_backup_volume=await lacks_backup_volume(kube, zone, backups),
+        is_backup_volume_deleted=await is_backup_volume_deleted(kube, zone, backups),
         import_problem=await find_secret_problem(kube, zone),
         missing_reference=await find_missing_reference(kube, zone),
         lacks_cert_manager=lacks_crd,

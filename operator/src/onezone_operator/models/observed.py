@@ -421,6 +421,7 @@ class ObservedZone:
         jobs: the Jobs of the zone's backups and of its import.
         lacks_volume_right: the operator may not keep PersistentVolumes; see ``kube.rights``.
         lacks_backup_volume: the zone has backups, and the profile's PVC does not exist.
+        is_backup_volume_deleted: that PVC is terminating.
         import_problem: why a pending import cannot use its Secrets.
         missing_reference: which Secret or ConfigMap of the spec does not exist.
         token: a hash of the token in spec.federation.tokenSecretRef, even if that is missing.
@@ -477,6 +478,7 @@ class ObservedZone:
     refused_steps: Mapping[str, RefusedStep] = field(default_factory=dict, kw_only=True)
     controller_refusals: tuple[ControllerRefusal, ...] = field(default=(), kw_only=True)
     lacks_backup_volume: bool = field(default=False, kw_only=True)
+    is_backup_volume_deleted: bool = field(default=False, kw_only=True)
     keys: ObservedKeys = field(default_factory=ObservedKeys, kw_only=True)
     diagnoses: dict[str | None, tuple[object, Any]] = field(
         default_factory=dict, kw_only=True, compare=False, repr=False

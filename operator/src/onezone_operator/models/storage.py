@@ -73,7 +73,8 @@ class RetentionPolicy(Model):
 
     when_deleted: Literal["Retain", "Delete"] = "Retain"
     """When the OneZone is deleted. Retain also keeps the Secret with oneadmin's credentials, and a
-    new OneZone with the same name uses the volumes again."""
+    new OneZone with the same name uses the volumes again. After a change, wait until the zone is
+    Reconciled before you delete it: until then, the former value applies."""
 
     when_scaled: Literal["Retain", "Delete"] = "Retain"
     """When a server is removed because replicas was reduced."""

@@ -90,7 +90,7 @@ _KEYS = {
         "ssh",
         lambda zone, _: create_ssh_files(f"oneadmin@{zone.name}.{zone.namespace}"),
         "Add the output of 'kubectl onezone ssh-key {zone} -n {namespace}' to each host's"
-        " authorized_keys",
+        " authorized_keys. Its known_hosts is empty",
     ),
     AUTHORITY: _Key(
         naming.TLS_PRIVATE_KEY,
@@ -119,7 +119,7 @@ def restore_keys(
     """
     if (backup is None) != (recovery_key is None):
         raise click.UsageError("give --backup and --recovery-key together")
-    sources = {str(backup): _read_backup(backup, recovery_key)} if backup and recovery_key else {}
+    uuid, saved = _read_backup(backup, recovery_key) if backup and recovery_key else ("", {})
     login = login_from(options)
 
     async def call() -> int:
@@ -131,7 +131,11 @@ def restore_keys(
             if not (lost := find_lost_keys(facts.zone, facts.observed, now())):
                 click.echo(f"Zone {zone} has lost no key.")
                 return 0
-            found = await _read_pods(login, facts, lost) | sources
+            if backup and uuid != (own := zone_uuid(facts.zone, facts.observed)):
+                raise click.UsageError(
+                    f"{backup} is of another zone: its UUID is {uuid}, not {own}"
+                )
+            found = await _read_pods(login, facts, lost) | {str(backup): saved}
             missing = [key for key in lost if not await _restore(kube, facts, key, found, new=new)]
         if missing:
             click.echo(
@@ -179,13 +183,13 @@ async def _restore(
     return True
 
 
-def _read_backup(backup: Path, recovery_key: Path) -> Source:
-    """Return the keys in a sealed backup. Raise ``UsageError`` if it cannot be opened."""
+def _read_backup(backup: Path, recovery_key: Path) -> tuple[str, Source]:
+    """Return a sealed backup's zone UUID and keys. Raise ``UsageError`` if it cannot be opened."""
     try:
-        bundle = read_bundle(backup, read_key_file(recovery_key))
+        uuid, bundle = read_bundle(backup, read_key_file(recovery_key))
     except Invalid as error:
         raise click.UsageError(f"{backup} cannot be opened with {recovery_key}: {error}") from None
-    return {
+    return uuid, {
         key: how.select(secret_data({"data": bundle.own.get(how.saved)}))
         for key, how in _KEYS.items()
     }

@@ -28,8 +28,8 @@ class _Head(io.BytesIO):
         return len(block)
 
 
-def read_bundle(path: Path, recovery_key: str) -> Bundle:
-    """Decrypt the backup at ``path``, verify its author, and return its bundle.
+def read_bundle(path: Path, recovery_key: str) -> tuple[str, Bundle]:
+    """Decrypt the backup at ``path``, verify its author, and return its zone's UUID and bundle.
 
     Raises:
         click.UsageError: the file is unreadable, or not a OneZone's backup for this key.
@@ -47,10 +47,12 @@ def read_bundle(path: Path, recovery_key: str) -> Bundle:
             label, signature = (_read_next(archive) for _ in range(2))
         if not _is_signed(label, signature, identities):
             raise click.UsageError(f"{path} was not signed with this recovery key")
-        for name, saved in json.loads(label)["details"]["files"].items():
+        details = json.loads(label)["details"]
+        for name, saved in details["files"].items():
             if name.rpartition("/")[2].startswith("kubernetes-"):
                 deposit = json.loads(pyrage.decrypt(_content(saved), identities))
-                return Bundle.unpack(_content(deposit[f"kubernetes/{BUNDLE_KEY}"]))
+                bundle = Bundle.unpack(_content(deposit[f"kubernetes/{BUNDLE_KEY}"]))
+                return details["zone_uuid"], bundle
     except pyrage.DecryptError:
         raise click.UsageError(f"{path} is no sealed backup for this recovery key") from None
     except (OSError, tarfile.TarError, ValueError, LookupError, TypeError):

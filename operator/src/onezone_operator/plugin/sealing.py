@@ -17,7 +17,7 @@ import click
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, Forbidden, Invalid, NotFound
 from onezone_operator.kube import KubeReader
-from onezone_operator.kube.apply import create_secret, secret_data
+from onezone_operator.kube.apply import create_secret, read_secret, secret_data
 from onezone_operator.kube.sealing_keys import create_recovery_key, derive_sealing_key
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
@@ -69,7 +69,10 @@ def seal(
         parsed = gather.parse_zone(raw)
         if parsed.has_profile_key:
             live = await _read_profile_secret(kube, parsed)
-            _check_replacement(parsed, live, sealing_key, replace=replace)
+            # If the Secret is lost, the servers' copy still tells which key the backups need.
+            name = naming.deposit_secret_name(zone)
+            known = live or (await read_secret(kube, parsed, name) if recovery_key else None)
+            _check_replacement(parsed, known, sealing_key, replace=replace)
             save_new_key()
             await _store_profile_key(kube, parsed, live, sealing_key)
             return f"New backups of {zone} open with {new_key or recovery_key}."

@@ -33,7 +33,9 @@ _COLUMNS = ("SERVER", "ROLE", "VOTE", "TERM", "LAG", "DATABASE", "READY", "NODE"
 _MAIN_CONDITIONS = ("Ready", "Reconciled", "Stalled")
 _NEXT_LINE = f"\n{'':<10}"
 
-_OPERATORS_WAITS = frozenset({NOT_ALLOWED, "NodeLost", *refusals.REASONS})
+_OPERATORS_WAITS = frozenset(
+    {"LoginRefused", "LoginUnconfirmed", NOT_ALLOWED, "NodeLost", *refusals.REASONS}
+)
 """Only the operator knows its allowlist, its rights, and what Kubernetes has refused."""
 
 _FINDINGS = {

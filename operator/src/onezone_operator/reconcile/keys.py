@@ -40,7 +40,9 @@ class RestoreSecret(Step):
 
     @property
     def notice(self) -> Notice:
-        return Notice("Warning", "SecretRestored", self.sentence)
+        """A warning, except for the servers' Secret, which users delete to renew certificates."""
+        is_renewal = self.secret.endswith(ONE_KEY.name(""))
+        return Notice("Normal" if is_renewal else "Warning", "SecretRestored", self.sentence)
 
 
 def find_lost_keys(zone: OneZone, observed: ObservedZone, now: datetime) -> list[Irreplaceable]:
@@ -88,11 +90,14 @@ def predates_keys(zone: OneZone, observed: ObservedZone) -> bool:
 def plan_restored_keys(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Plan to restore the first Secret that has lost keys of which a copy exists, or return None.
 
-    The servers' Secret is issued again instead, if the login's Secret still has ``one_key``.
+    Without the CA, the servers' Secret is restored only for the last copy of ``one_key``: it would
+    stay without certificates, and the pods would lose theirs.
     """
+    can_issue = observed.authority is not None and observed.authority.fingerprint is not None
     for key in KEYS:
         name = key.name(zone.name)
-        if name in observed.keys.restorable and (key is not ONE_KEY or _lacks_one_key(observed)):
+        is_safe = key is not ONE_KEY or can_issue or _lacks_one_key(observed)
+        if name in observed.keys.restorable and is_safe:
             return RestoreSecret(name)
     return None
 
@@ -103,11 +108,11 @@ def plan_lost_keys(zone: OneZone, observed: ObservedZone, now: datetime) -> Wait
         return None
     names = {key: zone.auth_secret_name if key is LOGIN else key.name(zone.name) for key in lost}
     listed = "; ".join(f"{key.holds} (Secret {name})" for key, name in names.items())
+    caution = ". Until then, delete no pod: it may have the last copy" if observed.pods else ""
     return Wait(
         "CredentialsMissing",
         f"Missing, and not regenerated: {listed}. Apply your copy, or run 'kubectl onezone"
-        f" restore-keys {zone.name} -n {zone.namespace}'. Until then, delete no pod: it may have"
-        " the last copy",
+        f" restore-keys {zone.name} -n {zone.namespace}'{caution}",
         is_trouble=True,
         is_slow=True,
     )

@@ -174,7 +174,7 @@ class SetCredentialsOwner(Step):
     def sentence(self) -> str:
         if self.owned:
             return f"Marking Secret {self.secret} for deletion with the OneZone"
-        return f"Keeping Secret {self.secret}, as the volumes, when the OneZone is deleted"
+        return f"Marking Secret {self.secret} to outlive the OneZone"
 
 
 @dataclass(frozen=True, slots=True)

@@ -105,11 +105,11 @@ def plan_backups(
 
 
 def explain_lost_backups(zone: OneZone, observed: ObservedZone) -> Wait | None:
-    """Return a ``Wait`` if the profile's PVC is gone although backups were stored in it, or None.
+    """Return a ``Wait`` if the profile's PVC is deleted although it has backups, or else None.
 
     It is not created again until those are deleted, or they would seem to be in the empty one.
     """
-    if not observed.lacks_backup_volume or zone.copy_of:
+    if not (observed.lacks_backup_volume or observed.is_backup_volume_deleted) or zone.copy_of:
         return None
     claim = backup_claim_name(zone.name)
     names = [
@@ -121,10 +121,16 @@ def explain_lost_backups(zone: OneZone, observed: ObservedZone) -> Wait | None:
     ]
     if not names:
         return None
+    loss = (
+        "is deleted, and goes with the pods of their Jobs. To save them, set its volume's reclaim"
+        " policy to Retain now"
+        if observed.is_backup_volume_deleted
+        else "is gone"
+    )
     return Wait(
         "BackupsLost",
-        f"PVC {claim} is gone, with {len(names)} backups, and none is taken. Bring it back, or give"
-        f" them up with 'kubectl delete onezonebackup -n {zone.namespace}"
+        f"PVC {claim}, which has {len(names)} backups, {loss}. No backup is taken until you bring"
+        f" it back, or give them up with 'kubectl delete onezonebackup -n {zone.namespace}"
         f" {' '.join(names[:_NAMED_MAX])}'",
         is_trouble=True,
         is_slow=True,

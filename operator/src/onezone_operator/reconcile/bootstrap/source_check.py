@@ -41,7 +41,10 @@ def find_key_problem(source: Source, observed: ObservedZone) -> str | None:
     if source.key is None:
         if not source.is_sealed:
             return None
-        return f"{source.location} needs its recovery key: name its Secret in recoveryKeySecretRef"
+        return (
+            f"{source.location} needs its recovery key: name its Secret in recoveryKeySecretRef, or"
+            " with the plugin's --recovery-key-secret"
+        )
     name = source.key.name
     use = Use("recoveryKeySecretRef", name, "secrets")
     if refused := find_refused(iter([use]), observed.allowed):

@@ -105,8 +105,9 @@ def _plan_stopped(zone: OneZone, observed: ObservedZone, voters: set[str]) -> Wa
         if (volume := volume_of(observed, name)) is None or volume.is_terminating
     ]
     if gone:
-        text = f"The PVC of {', '.join(gone)} is gone. {wake}, to copy the data from the others"
-        return _wait("VolumesLost", text)
+        has_quorum = len(voters) - len(gone) >= majority(len(voters))
+        then = "to copy the data from the others" if has_quorum else "and then recover its quorum"
+        return _wait("VolumesLost", f"The PVC of {', '.join(gone)} is gone. {wake}, {then}")
     stalled = zone.status.condition("Stalled")
     if stalled is not None and stalled.reason == DATA_LOST:
         text = f"Volumes were empty when the zone stopped. {wake} once you have restored them"
