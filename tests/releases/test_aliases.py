@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import dataclasses
 import inspect
 import pkgutil
 import re
@@ -100,6 +101,12 @@ def test_helpers_without_a_successor_still_work():
     ):
         with pytest.raises(Failure):
             refuse()
+
+
+def test_a_dataclass_can_still_be_defined_in_the_block_that_deferred_its_methods():
+    with import_module("oned.cli.lazy_dataclasses").compiled_on_first_use():
+        disk = dataclasses.make_dataclass("Disk", ["size"])
+    assert repr(disk(1)) == "Disk(size=1)"
 
 
 def test_each_alias_is_the_current_object():

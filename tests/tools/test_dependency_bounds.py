@@ -1,13 +1,10 @@
 """A library whose private names we use has an upper bound, so that `pip install` keeps working.
 
 To raise a bound, run `make test-newest BOUNDS=ignore`, and read what the library has changed about
-the names below. Python has no upper bound, so code that uses its private names checks the version.
+the names below. Python has no upper bound, so no code uses its private names.
 """
 
-import dataclasses
 import re
-import runpy
-import sys
 from fnmatch import fnmatch
 from importlib import import_module, metadata
 from typing import NamedTuple
@@ -77,9 +74,6 @@ BOUNDS = (
     ),
 )
 
-STANDARD_LIBRARY = {"oned/src/oned": {("cli/lazy_dataclasses.py", "_create_fn")}}
-"""It has no public way to defer compiling the methods of dataclasses, which slows each start."""
-
 
 @pytest.mark.filterwarnings("ignore:(tag|type)Map is deprecated")  # It imports ldap3.
 @pytest.mark.parametrize("source", ["oned/src/oned", "operator/src/onezone_operator"])
@@ -90,7 +84,7 @@ def test_exactly_the_listed_private_names_are_used(source):
         if source.startswith(bound.distribution)
         for pattern, names in bound.uses.items()
         for name in names.split()
-    } | STANDARD_LIBRARY.get(source, set())
+    }
     used = set()
     for path in (ROOT / source).rglob("*.py"):
         file = path.relative_to(ROOT / source).as_posix()
@@ -126,15 +120,6 @@ def test_the_installed_library_still_has_the_names(bound):
     files = [file for file in metadata.files(bound.library) if file.suffix in (".py", ".pyx")]
     for name in " ".join(bound.uses.values()).split():
         assert any(re.search(rf"\b{name}\b", file.read_text()) for file in files), name
-
-
-def test_dataclasses_is_not_patched_from_python_3_13_on(monkeypatch):
-    with monkeypatch.context() as patch:
-        patch.setattr(sys, "version_info", (3, 13))
-        module = runpy.run_path(str(ROOT / "oned/src/oned/cli/lazy_dataclasses.py"))
-    before = dict(vars(dataclasses))
-    with module["compiled_on_first_use"]():
-        assert vars(dataclasses) == before
 
 
 def test_ldap3_can_be_imported_with_the_installed_pyasn1():

@@ -24,6 +24,7 @@ SUCCESSORS = {
     "oned.api.methods": "",
     "oned.api.pools": "oned.model.common.lists",
     "oned.api.verbs": "oned.model.common.verbs",
+    "oned.cli.lazy_dataclasses": "oned.compat.retired",
     "oned.cli.usage": "oned.cli.declare.quotas",
     "oned.cli.verbs": "oned.cli.toolkit.builder",
     "oned.commands": "oned.cli.declare",

@@ -1,18 +1,12 @@
 """Programs do little before they run. The work is counted, not timed."""
 
-import copy
-import inspect
 import os
 import ssl
 import subprocess
 import sys
-from dataclasses import FrozenInstanceError, dataclass, field, replace
-from types import FunctionType
 
 import click
-import pytest
 
-from oned.cli import lazy_dataclasses
 from oned.cli.command import summary
 from oned.cli.programs.onevm import PROGRAM
 from oned.cli.server.onedb import onedb
@@ -65,34 +59,3 @@ unneeded = "sqlalchemy asyncssh ldap3 pymysql obstore joserfc yaml oned.agent.ac
 print(*sys.modules.keys() & unneeded)
 """
     assert python(code, SSL_CERT_FILE=bundle) == ["0 True", f"0 {bundle}", ""]
-
-
-@pytest.mark.parametrize("slots", [False, True])
-def test_a_lazy_dataclass_behaves_like_any_other(slots):
-    """This relies on a private name of ``dataclasses``, which exists only before Python 3.13."""
-    with lazy_dataclasses.compiled_on_first_use():
-
-        @dataclass(frozen=True, order=True, slots=slots)
-        class Disk:
-            """Without a docstring, ``dataclass`` would look up ``__init__`` to write one."""
-
-            size: int
-            tags: tuple = field(default_factory=tuple)
-
-    class Volume(Disk):
-        pass
-
-    def compiled():
-        methods = ("__init__", "__eq__", "__hash__", "__lt__", "__setattr__")
-        return {isinstance(vars(Disk)[name], FunctionType) for name in methods}
-
-    assert compiled() == {sys.version_info >= (3, 13)}
-    assert repr(Volume(1)).endswith("Volume(size=1, tags=())")
-    assert list(inspect.signature(Disk).parameters) == ["size", "tags"]
-    assert {Disk(1), copy.deepcopy(Disk(1))} == {replace(Disk(2), size=1)}
-    assert Disk(1) < Disk(2)
-    with pytest.raises(FrozenInstanceError):
-        Disk(1).size = 2
-    with pytest.raises(TypeError, match=r"Disk.__init__\(\) missing"):
-        Disk()
-    assert compiled() == {True}

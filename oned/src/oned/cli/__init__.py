@@ -17,5 +17,4 @@ siblings          finds the address of another server when DNS fails
 terminal          standard input and output
 startup           shortens the imports at a program's start
 lazy_commands     creates subcommands on first use
-lazy_dataclasses  compiles the methods of dataclasses on first use
 """

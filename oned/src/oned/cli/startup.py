@@ -13,20 +13,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib import import_module
 
-from oned.cli import lazy_dataclasses
-
 
 @contextmanager
 def fast_imports() -> Iterator[None]:
-    """Pause garbage collection within the block, and defer compiling the methods of dataclasses.
+    """Pause garbage collection within the block.
 
     Afterwards, all existing objects are exempt from garbage collection. What imports create lives
     until the process ends, so scanning it finds little.
     """
     gc.disable()
     try:
-        with lazy_dataclasses.compiled_on_first_use():
-            yield
+        yield
     finally:
         gc.freeze()
         gc.enable()

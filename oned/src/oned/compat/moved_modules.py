@@ -128,6 +128,7 @@ MODULES = {
     "oned.cli.inputs": "oned.cli.toolkit.inputs",
     "oned.cli.invitations": "oned.cli.programs.onezone.invitations",
     "oned.cli.layouts": "oned.cli.toolkit.layouts",
+    "oned.cli.lazy_dataclasses": "oned.compat.retired",
     "oned.cli.local_cloud": "oned.cli.server.local_cloud",
     "oned.cli.local_commands": "oned.cli.server.local_commands",
     "oned.cli.local_demo": "oned.cli.server.local_demo",

@@ -1,6 +1,6 @@
 """Names that earlier releases exported, and that have no direct successor.
 
-Only ``moved_names`` refers to them. Invalid input raises the API's ``Failure``.
+Only the tables of aliases refer to them. Invalid input raises the API's ``Failure``.
 
 A ``Draft`` collects the database changes of one transaction. An *order* is a stored request for a
 host to do some work.
@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias, TypeVar
 
@@ -282,3 +283,9 @@ def skip_attribute(body: str, start: int) -> tuple[str, int]:
     if (element := markup.element_at(body, start)) is None:
         raise ValueError("no attribute begins there")
     return element[0], element[1][3]
+
+
+@contextmanager
+def compiled_on_first_use() -> Iterator[None]:
+    """Do nothing. In 0.6, dataclasses defined in this block compiled their methods on first use."""
+    yield
