@@ -7,8 +7,17 @@
 # The same goes for Debian's package of noVNC, in build/debs.
 ARG BASE_IMAGE=python:3.14-slim
 
-FROM ${BASE_IMAGE} AS build
+# A pod's root filesystem is read-only, so Python would compile a module without bytecode at every start.
+# The default base has none for the standard library. All bytecode here is checked against a hash of its source, not a
+# time: it stays valid if a builder rewrites timestamps, and a derived image can still replace a source file.
+FROM ${BASE_IMAGE} AS compiled-base
+RUN python3 -B -m compileall -q -f --invalidation-mode checked-hash -x '/(site-packages|tests?)/' \
+    "$(python3 -B -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
+
+FROM compiled-base AS build
 ENV PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1 PIP_FIND_LINKS=/packages
+# With any value here, pip writes bytecode of the same kind. This one is hatchling's default date for wheels.
+ENV SOURCE_DATE_EPOCH=1580601600
 # The pattern lets build/wheels be absent: COPY fails only when no source matches.
 COPY requirements/build.txt requirements/oned.txt requirements/operator.txt build/wheel[s]/ /packages/
 RUN python3 -m venv /opt/build \
@@ -32,8 +41,7 @@ RUN if ! ls novnc_*.deb >/dev/null 2>&1; then apt-get update && apt-get download
     && cd /unpacked && mkdir /novnc \
     && cp -RL --parents usr/share/novnc/core usr/share/novnc/vendor usr/share/doc/novnc/copyright /novnc
 
-FROM ${BASE_IMAGE} AS oned
-# Bytecode was compiled above: the root filesystem is read-only in a pod, and no start pays for it again.
+FROM compiled-base AS oned
 ENV PATH=/opt/onezone/bin:$PATH PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 RUN groupadd --gid 10001 oneadmin \
     && useradd --uid 10001 --gid 10001 --home-dir /var/lib/one --no-create-home --shell /usr/sbin/nologin oneadmin \
@@ -54,7 +62,7 @@ COPY operator/src /src/src
 RUN /opt/build/bin/pip wheel --no-build-isolation --no-deps -w /src/dist /src \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --no-deps /src/dist/*.whl
 
-FROM ${BASE_IMAGE} AS operator
+FROM compiled-base AS operator
 ENV PATH=/opt/onezone/bin:$PATH PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 RUN groupadd --gid 10001 operator-run \
     && useradd --uid 10001 --gid 10001 --home-dir /tmp --no-create-home --shell /usr/sbin/nologin operator-run

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 from collections.abc import Iterator
@@ -11,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from oned import __version__
+from tests import bytecode
 from tests.hosts.debian import WITHOUT_PYTHON
 from tests.hosts.installed import Computer, InstalledLab
 from tests.hosts.lab import CARD, wait_until
@@ -159,6 +161,18 @@ def test_the_files_suit_debian_11_and_need_no_compiling(built: Path, tmp_path: P
     assert [it for it in files if str(packages.SOURCE.parent).encode() in it.read_bytes()] == []
     python = tmp_path / PYTHON.lstrip("/")
     assert __version__ in subprocess.check_output([python, "-m", "oned", "--version"], text=True)
+
+
+def test_programs_start_from_bytecode_whatever_the_times_of_the_files(
+    built: Path, tmp_path: Path
+) -> None:
+    subprocess.run(["dpkg-deb", "--extract", built / "1.deb", tmp_path], check=True)
+    for source in tmp_path.rglob("*.py"):
+        os.utime(source, (1, 1))
+    python = (tmp_path / PYTHON.lstrip("/"), "-IBv")
+    for program in (("-c", bytecode.IMPORT_SERVER), (tmp_path / "usr/bin/onevm", "list", "--help")):
+        done = subprocess.run([*python, *program], capture_output=True, text=True, check=True)
+        assert bytecode.compiled_sources(done.stderr) == []
 
 
 def test_shellcheck_accepts_the_scripts() -> None:

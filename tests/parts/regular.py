@@ -120,9 +120,10 @@ SYSTEM = (
     ),
     on_kind(
         "kind",
-        "a zone on Kubernetes is created, loses its leader and is rolled",
+        "the images start from bytecode; a zone on Kubernetes is created, loses its leader and "
+        "is rolled",
         (
-            *files("tests/e2e", "ready_zone leader_pod_killed"),
+            *files("tests/e2e", "images ready_zone leader_pod_killed"),
             "tests/e2e/test_rolling_update.py::test_roll_changes_the_leader_once",
         ),
     ),
