@@ -57,6 +57,8 @@ test-all: deps ## run the other parts that have not passed with their present in
 	$(RUN) tools.test $(or $(PARTS),due)
 test-status: deps ## print the last result of each of those parts
 	@$(RUN) tools.test_status
+costs: deps # count the calls, SQL and log bytes of common operations (COST_ARGS="--functions --write-budgets")
+	$(RUN) tests.costs $(COST_ARGS)
 test-newest: deps # test with the newest dependencies, in build/newest (BOUNDS=ignore goes beyond their upper bounds)
 	$(RUN) tools.envs.newest --bounds $(or $(BOUNDS),keep)
 	build/newest/bin/python -m tools.test $(or $(PARTS),unit smoke long-unit)

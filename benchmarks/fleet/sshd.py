@@ -38,7 +38,7 @@ _events: list[tuple[str, str, float]] = []
 _agents: set[asyncio.Task[None]] = set()
 
 
-class _Host:
+class Host:
     def __init__(self, address: str, port: int) -> None:
         self.hypervisor = Hypervisor(address, asyncio.get_running_loop())
         self.key = asyncssh.generate_private_key("ssh-ed25519")
@@ -66,7 +66,7 @@ class _Host:
 
 
 class _Login(asyncssh.SSHServer):
-    def __init__(self, host: _Host) -> None:
+    def __init__(self, host: Host) -> None:
         self._host = host
 
     @override
@@ -77,7 +77,7 @@ class _Login(asyncssh.SSHServer):
 class _Session(asyncssh.SSHServerSession[bytes]):
     """Stands for the agent's process. To the agent, it is the transport of its replies."""
 
-    def __init__(self, host: _Host) -> None:
+    def __init__(self, host: Host) -> None:
         self._host = host
         self._requests = asyncio.StreamReader(wire.REQUEST_BYTES_MAX)
 
@@ -129,7 +129,7 @@ class _Session(asyncssh.SSHServerSession[bytes]):
 
 class _Agent(Server):
     def __init__(
-        self, host: _Host, requests: asyncio.StreamReader, replies: asyncio.WriteTransport
+        self, host: Host, requests: asyncio.StreamReader, replies: asyncio.WriteTransport
     ) -> None:
         super().__init__(requests, replies, partial(FleetSystem, host.hypervisor))
         self._host = host
@@ -144,14 +144,14 @@ class _Agent(Server):
 async def main() -> None:
     loop, commands = asyncio.get_running_loop(), asyncio.StreamReader(wire.REQUEST_BYTES_MAX)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(commands), sys.stdin)
-    hosts: dict[str, _Host] = {}
+    hosts: dict[str, Host] = {}
     async for line in commands:
         answer: list[Any] = []
         match json.loads(line):
             case ["listen", addresses, port, key]:
                 authorized = asyncssh.import_authorized_keys(key)
                 for address in addresses:
-                    host = hosts[address] = _Host(address, port)
+                    host = hosts[address] = Host(address, port)
                     await host.listen(authorized)
                     answer.append((address, host.key.export_public_key().decode()))
             case ["silence", addresses]:

@@ -21,10 +21,14 @@ _POLL_SECONDS = 0.5
 _BATCH = 500
 """VMs that are started together."""
 
-_NETWORK = "NAME=net VN_MAD=fw BRIDGE=br0 AR=[TYPE=IP4, IP=10.0.0.1, SIZE=1000000]"
+NETWORK = "NAME=net VN_MAD=fw BRIDGE=br0 AR=[TYPE=IP4, IP=10.0.0.1, SIZE=1000000]"
 _VM = "CPU=1 MEMORY=1024 NIC=[NETWORK_ID=0]"
+STARTED_VM = """CPU=0.1 MEMORY=128 DISK=[TYPE=fs, SIZE=64, FORMAT=raw] NIC=[NETWORK_ID=0]
+GRAPHICS=[TYPE=VNC] CONTEXT=[NETWORK=YES]
+""" + "".join(f'NOTE_{number}="{"x" * 150}"\n' for number in range(32))
+"""The VM whose start is measured. Its body is as large as a typical one."""
 _VMS = "vm_pool INDEXED BY vm_pool_access"
-_RUNNING, _UNKNOWN, _POWEROFF = "state = 3 AND lcm_state = 3", "lcm_state = 16", "state = 8"
+RUNNING, _UNKNOWN, _POWEROFF = "state = 3 AND lcm_state = 3", "lcm_state = 16", "state = 8"
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +74,7 @@ class Fleet:
         self._hosts.listen(self._zone.directory / "ssh")
         leader = Leader(self._zone)
         say(f"adding {self._count} hosts")
-        leader.calls("vn.allocate", [(_NETWORK, 0)])
+        leader.calls("vn.allocate", [(NETWORK, 0)])
         leader.calls("host.allocate", [(name, "kvm", "kvm", 0) for name in self._hosts.names])
         leader.wait_for(self._count, "host_pool", "body LIKE '%<STATE>2<%'")
         say(f"starting {self._vms} VMs")
@@ -78,7 +82,7 @@ class Fleet:
         for first in range(0, self._vms, _BATCH):
             ids = range(self._vms)[first : first + _BATCH]
             leader.rate("vm.deploy", [(oid, oid % self._count, False, -1) for oid in ids])
-            leader.wait_for(ids.stop, _VMS, _RUNNING)
+            leader.wait_for(ids.stop, _VMS, RUNNING)
 
     def rest(self, seconds: float) -> Rest:
         say("measuring at rest")
@@ -107,7 +111,7 @@ class Fleet:
         zone.restart()
         (successor := Leader(zone)).wait_for(busy, _VMS, _POWEROFF)
         successor.rate("vm.action", [("resume", oid) for oid in ids])
-        successor.wait_for(self._vms, _VMS, _RUNNING)
+        successor.wait_for(self._vms, _VMS, RUNNING)
         return Failover(orders, reports, meanwhile, newest_term(zone) - term - 1)
 
     def silence(self, silent: int, seconds: float) -> Silence:

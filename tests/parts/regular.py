@@ -8,8 +8,10 @@ QUICK = (
     Part("unit", "tests without a marker, unless another part names them", workers_per_cpu=1),
     Part(
         "smoke",
-        "a few seeds of the simulator; three real servers run a VM and lose their leader",
+        "a few seeds of the simulator; three real servers run a VM and lose their leader; budgets"
+        " of cost",
         (
+            "tests/costs/test_budgets.py",
             "tests/oned/processes/test_demo.py",
             "proof/tests/test_sim.py::*[first]",
             "proof/tests/test_sim_cloud.py::test_the_first_seeds_break_no_rule",
