@@ -16,6 +16,7 @@ from contextlib import closing
 from pathlib import Path
 
 from benchmarks import machine
+from benchmarks.fleet import paired
 from benchmarks.fleet.hosts import Hosts
 from benchmarks.fleet.probe import Latencies
 from benchmarks.fleet.workload import Failover, Fleet, Rest, Silence
@@ -25,9 +26,9 @@ from benchmarks.tables import Table, ms
 from lab import results
 from lab.processes import BenchmarkError
 
-HOSTS_MAX = 10_000
+HOSTS_MIN, HOSTS_MAX = 3, 10_000
 SHARE = 0.08
-"""Of the hosts, those with open orders, and those that fall silent: 100 of 1,250."""
+"""Of the hosts, those with open orders, those that die, and those that hang: 100 of 1,250."""
 _SHOWN = (0.5, 0.99, 1)
 
 
@@ -66,7 +67,8 @@ def _figures(
     writes = [slowdown(it.meanwhile.writes, rest.usual.writes) for it in failovers]
     add("failover: p99 of writes / usual", writes)
     add("failover: further elections", [it.further_elections for it in failovers])
-    add(f"{some} silent hosts: their VMs are UNKNOWN, s", [silence.noticed])
+    add(f"{some} dead hosts: their VMs are UNKNOWN, s", [silence.dead])
+    add(f"{some} hanging hosts: their VMs are UNKNOWN, s", [silence.hanging])
     for name in ("orders", "writes"):
         found = slowdown(getattr(silence.meanwhile, name), getattr(rest.usual, name))
         add(f"silent hosts: p99 of {name} / usual", [found])
@@ -100,19 +102,24 @@ def main() -> None:
     parser.add_argument("--vms-per-host", type=int, default=2, help="default: %(default)s")
     parser.add_argument("--kills", type=int, default=3, help="of the leader: %(default)s")
     parser.add_argument("--seconds", type=float, default=30, help="at rest: %(default)s")
+    parser.add_argument(
+        "--against", metavar="COMMIT", help="compare only the rest and VMs' starts with a commit"
+    )
     parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     asked = parser.parse_args()
-    if not 1 < asked.hosts <= HOSTS_MAX:
-        parser.error(f"--hosts must be between 2 and {HOSTS_MAX}")
+    if not HOSTS_MIN <= asked.hosts <= HOSTS_MAX:
+        parser.error(f"--hosts must be between {HOSTS_MIN} and {HOSTS_MAX}")
     if min(asked.vms_per_host, asked.kills, asked.seconds) < 1:
         parser.error("--vms-per-host, --kills and --seconds must be at least 1")
     where = machine.describe(Path(tempfile.gettempdir()), machine.pin(2))
-    tables = measure(
-        hosts=asked.hosts, vms_per_host=asked.vms_per_host, kills=asked.kills, seconds=asked.seconds
-    )
+    size = {"hosts": asked.hosts, "vms_per_host": asked.vms_per_host, "seconds": asked.seconds}
+    if asked.against:
+        name, tables = "fleet-compared.md", [paired.measure(asked.against, **size)]
+    else:
+        name, tables = "fleet.md", measure(kills=asked.kills, **size)
     print(text := "\n\n".join(["\n".join(where.lines()), *map(str, tables)]))
     if asked.write_table:
-        results.save(results.BENCHMARKS / "fleet.md", text)
+        results.save(results.BENCHMARKS / name, text)
 
 
 if __name__ == "__main__":

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 from collections import defaultdict
 from collections.abc import Sequence
 from ipaddress import IPv4Address
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import asyncssh
 
@@ -24,12 +25,14 @@ _FIRST = IPv4Address("127.53.0.1")
 class Hosts:
     """A host's name is its address. Call ``close`` to end the processes."""
 
-    def __init__(self, count: int) -> None:
+    def __init__(self, count: int, checkout: Path = ROOT) -> None:
+        """Serve the hosts with the agent of a source tree, which must be that of their zone."""
         self.names = [str(_FIRST + number) for number in range(count)]
         self._times: defaultdict[tuple[str, str], list[float]] = defaultdict(list)
         command = [sys.executable, "-m", "benchmarks.fleet.sshd"]
+        variables, pipe = os.environ | {"PYTHONPATH": str(checkout / "oned/src")}, subprocess.PIPE
         self._processes = [
-            subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=ROOT)
+            subprocess.Popen(command, stdin=pipe, stdout=pipe, cwd=checkout, env=variables)
             for _ in range(PROCESSES)
         ]
 
@@ -50,8 +53,9 @@ class Hosts:
         (directory / ssh.KNOWN_HOSTS).write_text("".join(lines))
         (directory / ssh.CONFIG).write_text(f"Port {port}\n")
 
-    def silence(self, names: Sequence[str]) -> None:
-        self._ask([["silence", names]] * PROCESSES)
+    def fail(self, fault: Literal["hang", "die"], names: Sequence[str]) -> None:
+        """Silence hosts. The kernel of one that only hangs still answers."""
+        self._ask([[fault, names]] * PROCESSES)
 
     def collect(self) -> None:
         """Fetch the new events, for ``times``."""

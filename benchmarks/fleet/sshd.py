@@ -7,10 +7,12 @@ of its input. See ``hosts`` for the other side.
 from __future__ import annotations
 
 import asyncio
+import ctypes
 import gc
 import json
 import os
 import socket
+import struct
 import sys
 import time
 from functools import partial
@@ -32,6 +34,9 @@ NICENESS = 10
 """Real hosts take no CPU time from the servers."""
 
 _SHELL = "exec sh -s"
+_SO_ATTACH_FILTER = 26
+_DROP = ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0))
+"""A BPF program that accepts no packet."""
 
 _events: list[tuple[str, str, float]] = []
 """Since they were last collected: the kind, the host and the monotonic time."""
@@ -43,6 +48,7 @@ class Host:
         self.hypervisor = Hypervisor(address, asyncio.get_running_loop())
         self.key = asyncssh.generate_private_key("ssh-ed25519")
         self.black_hole: socket.socket | None = None
+        self.connections: set[asyncssh.SSHServerConnection] = set()
         self._address, self._port = address, port
 
     async def listen(self, authorized: asyncssh.SSHAuthorizedKeys) -> None:
@@ -56,10 +62,24 @@ class Host:
             encoding=None,
         )
 
-    def fall_silent(self) -> None:
+    def hang(self) -> None:
         """Drop all data of the open sessions, and leave new connections unanswered."""
         self._acceptor.close()
         self.black_hole = socket.create_server((self._address, self._port), backlog=0)
+
+    def die(self) -> None:
+        """Hang, and have the kernel acknowledge nothing more, not even keepalives."""
+        self.hang()
+        program = struct.pack("HP", 1, ctypes.addressof(_DROP))
+        for connection in self.connections:
+            ours = connection.get_extra_info("socket")
+            ours.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, program)
+
+    def close(self) -> None:
+        """Stop listening, and end all connections."""
+        (self.black_hole or self._acceptor).close()
+        for connection in [*self.connections]:
+            connection.abort()
 
     def note(self, kind: str) -> None:
         _events.append((kind, self._address, time.monotonic()))
@@ -68,6 +88,15 @@ class Host:
 class _Login(asyncssh.SSHServer):
     def __init__(self, host: Host) -> None:
         self._host = host
+
+    @override
+    def connection_made(self, conn: asyncssh.SSHServerConnection) -> None:
+        self._connection = conn
+        self._host.connections.add(conn)
+
+    @override
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._host.connections.discard(self._connection)
 
     @override
     def session_requested(self) -> _Session:
@@ -154,9 +183,9 @@ async def main() -> None:
                     host = hosts[address] = Host(address, port)
                     await host.listen(authorized)
                     answer.append((address, host.key.export_public_key().decode()))
-            case ["silence", addresses]:
+            case ["hang" | "die" as fault, addresses]:
                 for address in hosts.keys() & addresses:
-                    hosts[address].fall_silent()
+                    getattr(hosts[address], fault)()
             case _:  # "events"
                 answer, _events[:] = _events[:], []
         print(json.dumps(answer), flush=True)

@@ -53,9 +53,10 @@ class Failover:
 
 @dataclass(frozen=True, slots=True)
 class Silence:
-    """Seconds until the VMs of the silent hosts were UNKNOWN, and what the other hosts saw."""
+    """Seconds until the VMs of dead and of hanging hosts were UNKNOWN, and what the others saw."""
 
-    noticed: float
+    dead: float
+    hanging: float
     longest_gap: float
     new_logins: int
     meanwhile: Latencies
@@ -95,6 +96,12 @@ class Fleet:
             time.sleep(seconds)
         return Rest(100 * leader / seconds, 100 * hosts / seconds, peak_mb(pid), usual)
 
+    def start_vms(self, count: int) -> None:
+        """Have the scheduler start more VMs, and wait until they run."""
+        (leader := Leader(self._zone)).rate("vm.allocate", [(STARTED_VM, False)] * count)
+        leader.wait_for(self._vms + count, _VMS, RUNNING)
+        self._vms += count
+
     def fail_over(self, busy: int) -> Failover:
         """Kill the leader while a guest powers off on each of the ``busy`` newest hosts."""
         say("killing the leader")
@@ -114,19 +121,25 @@ class Fleet:
         successor.wait_for(self._vms, _VMS, RUNNING)
         return Failover(orders, reports, meanwhile, newest_term(zone) - term - 1)
 
-    def silence(self, silent: int, seconds: float) -> Silence:
-        """Silence the oldest hosts, and watch for ``seconds``, or until that is noticed."""
-        say(f"silencing {silent} hosts")
+    def silence(self, some: int, seconds: float) -> Silence:
+        """Let ``some`` hosts die and as many hang. Watch for ``seconds``, and until that shows."""
+        say(f"silencing {2 * some} hosts")
         hosts, leader, term = self._hosts, Leader(self._zone), newest_term(self._zone)
-        unknown = f"count(*) FROM {_VMS} WHERE {_UNKNOWN}"
-        with probing(self._zone, hosts, self._first_vms(range(silent, self._count))) as meanwhile:
+
+        def until_noticed(first: int) -> float:
+            on_hosts = f"oid % {self._count} BETWEEN {first} AND {first + some - 1}"
+            unknown = f"count(*) FROM {_VMS} WHERE {_UNKNOWN} AND {on_hosts}"
+            _poll(lambda: leader.select(unknown) >= some * self._vms_per_host, "noticed")
+            return time.monotonic() - started
+
+        with probing(self._zone, hosts, self._first_vms(range(2 * some, self._count))) as meanwhile:
             started = time.monotonic()
-            hosts.silence(hosts.names[:silent])
-            _poll(lambda: leader.select(unknown) >= silent * self._vms_per_host, "noticed")
-            noticed = time.monotonic() - started
-            time.sleep(max(seconds - noticed, 0))
+            hosts.fail("die", hosts.names[:some])
+            hosts.fail("hang", hosts.names[some : 2 * some])
+            dead, hanging = until_noticed(0), until_noticed(some)
+            time.sleep(max(seconds - hanging, 0))
             ended = time.monotonic()
-        others = hosts.names[silent:]
+        others = hosts.names[2 * some :]
         gaps = (
             later - earlier
             for name in others
@@ -134,7 +147,7 @@ class Fleet:
             if later > started
         )
         logins = sum(len(hosts.times("login", name, started)) for name in others)
-        return Silence(noticed, max(gaps), logins, meanwhile, newest_term(self._zone) - term)
+        return Silence(dead, hanging, max(gaps), logins, meanwhile, newest_term(self._zone) - term)
 
     def _first_vms(self, ids: Iterable[int]) -> dict[str, int]:
         return {self._hosts.names[oid]: oid for oid in ids}

@@ -51,6 +51,9 @@ def test_rules_survive_a_failover_and_a_reboot(cloud: Cloud, zone: Servers) -> N
     assert "100 web INBOUND TCP 81" in shown
     assert "web 1 0 0" in run("onesecgroup list")
 
+    host.run("nft", "flush", "ruleset", user="root")
+    settle(lambda: "tcp dport 81" not in loaded() and "the flushed rules are not restored", 60)
+
     host.run("nft", "delete", "table", "bridge", "onezone", user="root")
     run("onesecgroup commit web")
     wait_for("in force")

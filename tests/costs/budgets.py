@@ -35,7 +35,7 @@ class Cost:
     def __sub__(self, other: Cost) -> Cost:
         return Cost(_less(self.amounts, other.amounts), _less(self.functions, other.functions))
 
-    def __truediv__(self, count: int) -> Cost:
+    def __truediv__(self, count: float) -> Cost:
         return Cost(_shared(self.amounts, count), _shared(self.functions, count))
 
 
@@ -43,7 +43,7 @@ def _less(amounts: Mapping[str, float], others: Mapping[str, float]) -> dict[str
     return {name: amount - others.get(name, 0) for name, amount in amounts.items()}
 
 
-def _shared(amounts: Mapping[str, float], count: int) -> dict[str, float]:
+def _shared(amounts: Mapping[str, float], count: float) -> dict[str, float]:
     return {name: round(amount / count, 2) for name, amount in amounts.items()}
 
 

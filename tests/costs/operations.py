@@ -12,6 +12,7 @@ from typing import Any
 from benchmarks.fleet.workload import NETWORK, RUNNING, STARTED_VM
 from benchmarks.systems.oned import DOCUMENT_TYPE
 from benchmarks.systems.system import PAYLOAD
+from oned.controller.drivers.ssh import ping_budget
 from tests.costs.budgets import Cost
 from tests.costs.calls import counted
 from tests.costs.zone import Client, Zone
@@ -43,6 +44,7 @@ def measure(zone: Zone) -> Iterator[tuple[str, Cost]]:
 
     zone.run(clients[0].call("vn.allocate", NETWORK, 0))
     vms = HOSTS * VMS_PER_HOST
+    ping_budget.PER_SECOND = 0.001  # Each host gets as few pings as in the largest zones.
     zone.run(zone.add_hosts(HOSTS))
     zone.run(_start(zone, clients, vms))
     few = _idle_minute(zone)
@@ -81,8 +83,9 @@ async def _start(zone: Zone, clients: list[Client], count: int) -> None:
 
 
 def _idle_minute(zone: Zone) -> Cost:
-    zone.run(asyncio.sleep(40))
-    return _count(zone, asyncio.sleep(60))
+    """Return the cost of a minute at rest, from a time in which pings and reports both repeat."""
+    zone.run(asyncio.sleep(35))
+    return _count(zone, asyncio.sleep(90)) / 1.5
 
 
 def _count(zone: Zone, work: Coroutine[Any, Any, None]) -> Cost:

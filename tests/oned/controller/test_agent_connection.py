@@ -6,12 +6,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from oned.agent.errors import Failed
+from oned.agent.network import firewall
 from oned.agent.protocol import wire
-from oned.agent.serve import Server
+from oned.agent.protocol.rulesets import CHECK_SECONDS
+from oned.agent.serve import SILENCE_SECONDS, Server
 from oned.config.cloud import TimeoutSettings
 from oned.controller.drivers.dummy import INVENTORY
 from oned.controller.drivers.interface import TokenRejected
-from oned.controller.drivers.ssh import connection, replies
+from oned.controller.drivers.ssh import connection, ping_budget, replies
 from proof.sim.clock import Clock
 from proof.sim.cloud import system
 from proof.sim.cloud.hypervisor import Hypervisor
@@ -33,7 +36,7 @@ def loop():
     made.bury()
 
 
-def connect(written, *timeouts):
+def connect(written, *timeouts, budget=None):
     """Return a connection, and the output of its agent, which says nothing by itself."""
     process = SimpleNamespace(
         stdin=SimpleNamespace(write=written),
@@ -42,13 +45,15 @@ def connect(written, *timeouts):
         channel=SimpleNamespace(get_write_buffer_size=lambda: 0, abort=lambda: written(None)),
     )
     process.stdout.feed_data(wire.GREETING)
-    return connection.AgentConnection("node", process, None, *timeouts), process.stdout
+    return connection.AgentConnection(
+        "node", process, None, *timeouts, budget=budget
+    ), process.stdout
 
 
-def serve(lines):
+def serve(lines, budget=None, host=None):
     """Return a connection to a real agent, and the agent's task. ``lines`` gets its replies."""
-    requests, host = asyncio.StreamReader(), Hypervisor("node", asyncio.get_running_loop())
-    leader, output = connect(lambda line: requests.feed_data(line or b""))
+    requests, host = asyncio.StreamReader(), host or Hypervisor("node", asyncio.get_running_loop())
+    leader, output = connect(lambda line: requests.feed_data(line or b""), budget=budget)
     transport = SimpleNamespace(
         write=lambda line: (
             lines.append(line),
@@ -103,6 +108,89 @@ def test_a_ping_that_is_answered_in_time_is_not_reported(loop, ssh):
 
     loop.run(wait(), 60)
     assert not quiet
+
+
+def budget_of(hosts):
+    """Return the budget of a zone in which one more connection makes so many."""
+    (budget := ping_budget.PingBudget()).connections = hosts - 1
+    return budget
+
+
+async def listen(leader):
+    async for _ in leader.reports(hypervisor="kvm", datastores="/d", interval_seconds=30):
+        pass
+
+
+@pytest.mark.parametrize(("hosts", "seconds"), [(1, 3), (150, 3), (1250, 25), (10_000, 45)])
+def test_idle_hosts_share_a_budget_of_pings_and_their_agents_stay(loop, hosts, seconds):
+    lines, budget = [], budget_of(hosts)
+
+    async def idle():
+        leader, serving = serve(lines, budget)
+        await leader.accept({"history": "zone", "term": 1})
+        listening = asyncio.create_task(listen(leader))
+        await asyncio.sleep(225)
+        assert (serving.done(), listening.done()) == (False, False)
+        for task in serving, listening:
+            task.cancel()
+        leader.close()
+        leader.close()
+
+    loop.run(idle(), 230)
+    assert lines.count(b'{"id":0}\n') == pytest.approx(225 / seconds, abs=2)
+    assert budget.connections == hosts - 1
+    assert ping_budget.INTERVAL_MAX_SECONDS + 2 * connection.PING_SECONDS < SILENCE_SECONDS
+
+
+@pytest.mark.parametrize("at", [4, 10, 27])
+@pytest.mark.parametrize(("work", "most"), [("order", 9.1), ("no reports", 9.1), ("reports", 31.1)])
+def test_only_an_idle_agent_that_hangs_is_noticed_late(loop, work, most, at):
+    is_hung = False
+
+    async def hang():
+        nonlocal is_hung
+        leader, output = connect(
+            lambda line: is_hung or output.feed_data(b'{"id":0}\n'), budget=budget_of(1250)
+        )
+        calls = [listen(leader)] if work != "no reports" else []
+        calls = [*map(asyncio.create_task, calls)]
+        leader.on_close((closed := asyncio.Event()).set)
+        await asyncio.sleep(at)
+        is_hung, began = True, loop.time()
+        if work == "order":
+            calls.append(asyncio.create_task(leader.run({"work": {"action": "boot"}}, print)))
+        await closed.wait()
+        await asyncio.gather(*calls, return_exceptions=True)
+        return loop.time() - began
+
+    assert 5 < loop.run(hang(), 90) < most
+
+
+def test_a_host_keeps_its_rule_set_loaded_and_says_at_once_when_it_cannot(loop, monkeypatch):
+    port = {"bridge": "br0", "groups": [], "macs": [], "ips": []}
+    ruleset = {"ports": {"one-1-0": port}, "groups": {}, "networks": {}}
+    serials = []
+
+    async def fail(*_):
+        raise Failed("nft is gone")
+
+    async def flush():
+        leader, serving = serve([], host=(host := Hypervisor("node", asyncio.get_running_loop())))
+        await leader.accept({"history": "zone", "term": 1})
+        for serial in 7, 6:
+            await leader.ask({"query": "enforce", "serial": serial, "ruleset": ruleset})
+        reports = leader.reports(hypervisor="kvm", datastores="/d", interval_seconds=600)
+        serials.append((await anext(reports)).get("ruleset"))
+        for _ in range(2):
+            host.ruleset = None
+            await asyncio.sleep(CHECK_SECONDS + 1)
+            assert host.ruleset == ruleset
+        monkeypatch.setattr(firewall, "_load", fail)
+        serials.append((await anext(reports)).get("ruleset"))
+        serving.cancel()
+
+    loop.run(flush(), 3 * CHECK_SECONDS + 5)
+    assert serials == [7, None]
 
 
 def test_the_end_of_a_connection_is_reported_also_to_a_late_listener(loop):

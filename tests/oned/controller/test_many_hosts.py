@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from oned.controller import host_fencing, links, monitor, pace
+from oned.controller.batcher import Batcher
 from oned.controller.drivers import dummy
 from oned.controller.drivers.interface import Silent
 from oned.controller.firewalls import Firewalls
@@ -295,3 +296,49 @@ def test_an_order_does_not_wait_for_the_builds_of_other_hosts(leader, monkeypatc
     leader.wait(1)
     assert sorted(built) == list(range(HOSTS))
     assert built.index(HOSTS - 1) < 5
+
+
+def test_a_rule_set_is_sent_again_only_if_the_report_does_not_name_it(leader, monkeypatch):
+    sent = []
+
+    def build(*_):
+        yield 0
+        return enforcement.Wanted({"ports": {"one-1-0": {}}, "groups": {}, "networks": {}}, {}, [])
+
+    async def ask(_connection, query):
+        sent.append(query["serial"])
+        return {"outcome": "done"}
+
+    def sent_in_a_minute(**report):
+        leader.known.observed.hosts[0] = 0, REPORT | report
+        sent.clear()
+        leader.wait(60)
+        return len(sent)
+
+    monkeypatch.setattr(enforcement, "hosts", lambda _reader: [0])
+    monkeypatch.setattr(enforcement, "build", build)
+    monkeypatch.setattr(dummy.DummyConnection, "ask", ask)
+    leader.add_hosts()
+    leader.loop.create_task(Firewalls(leader, leader.links, leader.tasks).load())
+    leader.wait(5)
+    (serial,) = sent
+    assert sent_in_a_minute(ruleset=serial) == 0
+    assert sent_in_a_minute(ruleset=serial + 1) == sent_in_a_minute() == 2
+
+
+@pytest.mark.parametrize(
+    ("count", "expected", "entries"),
+    [(1, 1, [(1, 0)]), (1, 5, [(1, 0.05)]), (3, 3, [(3, 0.02)]), (5, 9, [(4, 0.03), (1, 0.09)])],
+)
+def test_a_batch_waits_only_while_it_has_room_and_expects_more(leader, count, expected, entries):
+    committed = []
+
+    def store(_call, items):
+        committed.append((len(items), round(leader.agenda.now, 3)))
+
+    batcher = Batcher(leader, leader.tasks, store, most=4, seconds=0.05)
+    for number in range(count):
+        commit = batcher.commit([number], expected=expected)
+        leader.loop.call_later(0.01 * number, leader.loop.create_task, commit)
+    leader.wait(1)
+    assert committed == entries

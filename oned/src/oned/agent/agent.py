@@ -23,7 +23,7 @@ from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import Mounts
 from oned.agent.facets.devices import DEVICES
 from oned.agent.guests import machines
-from oned.agent.network import firewall
+from oned.agent.network.rule_keeper import RuleKeeper
 from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, footprints
 from oned.agent.records import survey, writing
 from oned.agent.reporting import Reporter, measure
@@ -49,6 +49,7 @@ class Agent:
         self._system = system
         self._leader = LeaderToken(system, journal.directory(system), token)
         self._mounts = Mounts(system)
+        self._rules = RuleKeeper(system, self._leader)
 
     async def accept(self) -> None:
         """Create the journal's directories, and store the token that identifies this leader by its
@@ -129,7 +130,7 @@ class Agent:
             if query["query"] == "command":
                 return await guest_commands.status(self._mounts, query)
             if query["query"] == "enforce":
-                return await firewall.enforce(self._system, self._leader, query)
+                return await self._rules.enforce(query)
             if query["query"] == "group-lock":
                 return await group_locks.answer(self._system, self._leader.token["history"], query)
             if query["query"] == "footprints":
@@ -159,7 +160,8 @@ class Agent:
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
         """Yield a report on the host now, at each interval, and when its domains change."""
-        return Reporter(self._mounts, self._leader, datastores).stream(hypervisor, interval_seconds)
+        reporter = Reporter(self._mounts, self._leader, datastores, lambda: self._rules.serial)
+        return reporter.stream(hypervisor, interval_seconds)
 
 
 async def _outcome(attempt: Attempt) -> Result:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 from contextlib import suppress
 from posixpath import basename
 
@@ -32,7 +32,15 @@ async def measure(mounts: Mounts, query: Measure) -> Result:
 
 
 class Reporter:
-    def __init__(self, mounts: Mounts, leader: LeaderToken, datastores: str) -> None:
+    def __init__(
+        self,
+        mounts: Mounts,
+        leader: LeaderToken,
+        datastores: str,
+        ruleset: Callable[[], int | None] = lambda: None,
+    ) -> None:
+        """``ruleset`` returns the serial of the firewall's rule set that is kept loaded."""
+        self._ruleset = ruleset
         self._system = mounts.system
         self._mounts = mounts
         self._leader = leader
@@ -44,7 +52,7 @@ class Reporter:
     async def stream(
         self, hypervisor: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
-        """Yield a report now, at each interval, and whenever the domains change.
+        """Yield a report now, at each interval, and when the domains change or the rules fail.
 
         Between reports, resume guests that a full disk has paused, and reload the firewall rules
         after a restart of Open vSwitch. Raises ``Stale`` once the host has accepted a newer leader.
@@ -68,6 +76,8 @@ class Reporter:
                     report = await self._complete(host)
                     if any(report.get(key) != last.get(key) for key in ("domains", "halted")):
                         yield (last := report)
+                if "ruleset" in last and self._ruleset() is None:
+                    yield (last := await self._complete(host))
                 if last["problems"] or last["warnings"] != host["warnings"]:
                     due = min(due, clock() + _RECHECK_SECONDS)
 
@@ -99,11 +109,13 @@ class Reporter:
         self._swtpm = "NO" if await self._system.facet(TPMS).fault(datastores) else "YES"
 
     async def _complete(self, host: Report) -> Report:
-        """Return a copy of the report ``host`` with the current VM directories and domains.
+        """Return a copy of the report ``host`` with the VM directories, domains and rule set.
 
         If libvirt does not answer, ``domains`` is None and the error is among the problems.
         """
         report = host.copy()
+        if (serial := self._ruleset()) is not None:
+            report["ruleset"] = serial
         report["directories"], shared, errors = await directories.find_all(
             self._mounts, self._datastores
         )

@@ -25,7 +25,7 @@ from oned.agent.system import System
 SILENCE_SECONDS = 60
 """After this long without a request, the leader counts as gone.
 
-A leader pings every few seconds. sshd alone may take hours to notice a broken connection.
+A leader pings more often than this. sshd alone may take hours to notice a broken connection.
 """
 CALLS_MAX = 4096
 UNSENT_BYTES_MAX = 16 * wire.REPLY_BYTES_MAX

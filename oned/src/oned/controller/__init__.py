@@ -11,7 +11,8 @@ the Raft leader. A method named ``follow...`` or ``..._changed`` tells a loop ab
 Begin with ``controller``, which starts the loops as ``tasks`` in each term. ``sample_relay`` and
 ``host_probe`` run on every server.
 
-- orders: ``sender``, ``recorder``, ``slots``, ``links``, ``pace``, ``drivers``, ``group_locks``
+- orders: ``sender``, ``recorder``, ``batcher``, ``slots``, ``links``, ``pace``, ``drivers``,
+  ``group_locks``
 - hosts: ``monitor``, ``checker``, ``examination``, ``host_fencing``, ``evacuator``, ``firewalls``,
   ``journal_cleaner``
 - placement: ``scheduler``, ``rescheduler``, ``planner``

@@ -14,7 +14,8 @@ from functools import partial
 from itertools import count
 from weakref import WeakValueDictionary
 
-from oned.agent.protocol.rulesets import Enforce
+from oned.agent.protocol.rulesets import CHECK_SECONDS, Enforce
+from oned.controller.batcher import Batcher
 from oned.controller.drivers.interface import Connection, Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
@@ -38,12 +39,12 @@ from oned.resources.vms.network import closed_nics
 from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import pause
 
-CHECK_SECONDS = 30.0
-"""The interval between checks that a host still has its rules."""
 RETRY_SECONDS = 5.0
 PAUSE_SECONDS = 0.2
 """The pause after each round, so that a burst of changes is sent together."""
 ANSWER_SECONDS = 130.0
+GATHER_SECONDS = 0.2
+"""The longest that a confirmation of ports waits for those of other hosts."""
 PORTS_PER_ENTRY = 64
 GROUPS_PER_ENTRY = 256
 
@@ -88,6 +89,9 @@ class Firewalls:
         self._hosts = {host_id: _Firewall() for host_id in hosts}
         self._unstarted = set(hosts)
         self._serials = count()
+        self._confirmations = Batcher(
+            changes, tasks, enforcement.confirm_ports, most=PORTS_PER_ENTRY, seconds=GATHER_SECONDS
+        )
         self._next_build = asyncio.Lock()
         """Paces the starts of background builds. The build for an order starts at once."""
         self._next_slice = asyncio.Lock()
@@ -194,7 +198,7 @@ class Firewalls:
         return paced.result
 
     async def _reconcile(self, host_id: int) -> None:
-        """Send a host its rule set after each change and periodically, until it needs none.
+        """Send a host its rule set whenever it may have another one, until it needs none.
 
         That is when it is deleted, or has no filtered NICs and keeps no VM's filters after a
         restore.
@@ -210,12 +214,26 @@ class Firewalls:
                 del self._hosts[host_id]
                 return
             await asyncio.sleep(PAUSE_SECONDS)
+            await self._until_due(host_id, firewall)
+
+    async def _until_due(self, host_id: int, firewall: _Firewall) -> None:
+        """Wait until a host's rule set has changed, or is to be sent again.
+
+        It is sent again after an error, and if the host's latest report does not name it. So a host
+        without reports, such as an offline one, gets it every ``CHECK_SECONDS``.
+        """
+        reports = self._changes.services.observed.hosts
+        while True:
             is_incomplete = firewall.error or firewall.left_out
             with suppress(TimeoutError):
                 async with asyncio.timeout(RETRY_SECONDS if is_incomplete else CHECK_SECONDS):
                     await firewall.changed.wait()
-            if not firewall.changed.is_set():
+            if firewall.changed.is_set():
+                return
+            reported = reports[host_id][1].get("ruleset") if host_id in reports else None
+            if is_incomplete or reported != firewall.serial:
                 firewall.sent_over = None
+                return
 
     async def _round(self, host_id: int, firewall: _Firewall) -> bool:
         """Send a host its rule set, and store the confirmation or the host's error.
@@ -255,7 +273,7 @@ class Firewalls:
         for row in self._changes.read(closed_nics.changing, loaded):
             await self._changes.decide(closed_nics.confirm, row)
         if others := [row for row in loaded if row.is_confirmed != WITHHELD]:
-            await self._changes.decide(enforcement.confirm_ports, others)
+            await self._confirmations.commit(others)
         else:
             await pause()
 

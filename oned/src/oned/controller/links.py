@@ -35,11 +35,11 @@ REFUSED_SECONDS = 11.0
 """The pause after a refused login. OpenSSH's PerSourcePenalties add 5 seconds for each, and one
 machine may be known by two names: as a host and in a BRIDGE_LIST."""
 
-BACKGROUND_SECONDS = 0.022
+BACKGROUND_SECONDS = 0.011
 """The interval between a new leader's first logins to hosts that have no urgent work.
 
-It is as long as reaching 1,250 hosts in 30 seconds allows, so that clients keep as much of the
-event loop as possible.
+It lets 1,250 hosts report within 20 seconds. A shorter one would leave clients less of the event
+loop.
 """
 DUMMY_SECONDS = 0.003
 """The same for dummy hosts, which need no login, but would all report in the same instant."""

@@ -136,7 +136,7 @@ class Sender:
                 await asyncio.sleep(HELD_SECONDS)
             async with self._slot(row):
                 result = await self._result(name, row, progress)
-            await self._recorder.record(row, result)
+            await self._recorder.record(row, result, len(self.open))
         except Failure as failure:
             progress.output = failure.text
             raise

@@ -1,10 +1,11 @@
-"""Reads a TCP connection's state from Linux, to tell whether the other machine still answers.
+"""Asks Linux whether the machine at the other end of a TCP connection still answers.
 
 The other machine's kernel acknowledges data whatever the process there does.
 """
 
 from __future__ import annotations
 
+import math
 import socket
 import struct
 from dataclasses import dataclass
@@ -12,6 +13,10 @@ from dataclasses import dataclass
 _TCP_INFO = struct.Struct("=24xI24xII8xII64xII80xI")
 """Of ``struct tcp_info``: unacked, last_data_recv, last_ack_recv, rtt, rttvar, segs_in,
 notsent_bytes and snd_wnd. Before Linux 5.4, the last is missing, and counts as 0."""
+
+KEEPALIVE_SECONDS = 3
+"""How long a connection with keepalives is silent before its first probe."""
+_PROBES_MAX = 127
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +45,23 @@ class TcpState:
         This is TCP's own estimate (RFC 6298), plus the round trip for which Linux may delay one.
         """
         return 2 * self.round_trip + 4 * self.deviation
+
+
+def keep_alive(connection: socket.socket, seconds: float) -> bool:
+    """Have the kernel end an idle connection whose other machine is silent for about ``seconds``.
+
+    Return False if the kernel refuses.
+    """
+    probing = seconds - KEEPALIVE_SECONDS
+    interval = math.ceil(probing / _PROBES_MAX)
+    try:
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_SECONDS)
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, interval)
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, int(probing // interval))
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    except (OSError, ValueError):
+        return False
+    return True
 
 
 def observe(connection: socket.socket | None) -> TcpState | None:

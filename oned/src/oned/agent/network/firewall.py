@@ -115,7 +115,7 @@ async def require(system: System, nics: Sequence[Nic]) -> None:
 class Restorer:
     """Loads the rules again when Open vSwitch has restarted, because guests are cut off till then.
 
-    If all attempts fail, the leader's next check tries again, and reports why.
+    If all attempts fail, the ``RuleKeeper``'s next check tries again, and the leader learns why.
     """
 
     def __init__(self, system: System) -> None:

@@ -455,6 +455,7 @@ class _ReportOptions(TypedDict, total=False):
     boot_id: str
     inventory: Inventory
     addresses: list[str]
+    ruleset: int
 
 
 class Report(_ReportOptions):
@@ -470,6 +471,7 @@ class Report(_ReportOptions):
         shared: the directories of its domains on shared storage. They are not in ``directories``.
         boot_id: changes with each boot of the host.
         addresses: its IP addresses of global scope.
+        ruleset: the serial of the firewall's rule set, if the agent keeps one loaded.
         usage: in the periodic reports, not in those about a change.
         problems: why it cannot run VMs, each with the command that fixes it.
         warnings: the same for what only some VMs need.

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
+CHECK_SECONDS = 30.0
+"""The interval between checks that a host still has its rules."""
+
 
 class Rule(TypedDict):
     """Allows traffic. An empty value matches everything.

@@ -140,7 +140,7 @@ async def test_results_share_an_entry_and_a_faulty_one_holds_up_no_other(cloud, 
         cloud.schedule(cloud.create())
     recorder = Recorder(SimpleNamespace(decide=decide), Tasks())
     answers = enumerate([{"outcome": "done"}, {"outcome": "done"}, last])
-    recording = [recorder.record(cloud.order(oid), result) for oid, result in answers]
+    recording = [recorder.record(cloud.order(oid), result, 3) for oid, result in answers]
     await asyncio.gather(*recording, return_exceptions=True)
     assert len(committed) == entries
     assert [cloud.vm(oid).lifecycle_state for oid in (0, 1)] == [State.BOOT] * 2

@@ -21,10 +21,12 @@ from oned.background import Supervisor
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import NoAnswer, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import replies
+from oned.controller.drivers.ssh.ping_budget import PingBudget
 from oned.controller.drivers.ssh.uploads import Uploads
 from oned.errors import describe
 
 PING_SECONDS = 3.0
+"""The interval between pings, unless the host is idle and the zone has too many hosts for that."""
 UNANSWERED_MAX = 2
 """The connection fails after this many unanswered pings, at the default SSH timeout.
 
@@ -70,8 +72,17 @@ class AgentConnection:
         process: asyncssh.SSHClientProcess[bytes],
         uploads: Uploads,
         timeouts: TimeoutSettings = DEFAULT_TIMEOUTS,
+        budget: PingBudget | None = None,
     ) -> None:
-        """Wrap a started agent process, and start the tasks that read its output and ping it."""
+        """Wrap a started agent process, and start the tasks that read its output and ping it.
+
+        Give a ``budget`` only if something other than pings notices that the machine is dead.
+        """
+        self._budget = budget
+        if budget:
+            budget.connections += 1
+        self._subscriptions = 0
+        self._has_sent = asyncio.Event()
         self.on_quiet: Callable[[], None] = lambda: None
         self._host = host
         self._process = process
@@ -136,9 +147,13 @@ class AgentConnection:
             datastores=datastores,
             interval_seconds=interval_seconds,
         ) as call:
-            while True:
-                if report := (await self._next(call)).get("report"):
-                    yield report
+            self._subscriptions += 1
+            try:
+                while True:
+                    if report := (await self._next(call)).get("report"):
+                        yield report
+            finally:
+                self._subscriptions -= 1
 
     def close(self) -> None:
         self._lose("it was closed")
@@ -193,6 +208,7 @@ class AgentConnection:
 
     def _send(self, **request: object) -> None:
         """Write a request as a JSON line. Fail the connection if too much is still unsent."""
+        self._has_sent.set()
         if self._process.channel.get_write_buffer_size() > UNSENT_BYTES_MAX:
             self._lose("the agent does not read its requests")
         # When the channel is closed, the reader finds out why.
@@ -214,7 +230,22 @@ class AgentConnection:
             self._send(id=0, call="ping")
             loop.call_later(QUIET_SECONDS * factor, self._notice_quiet, self._replies)
             await _until_next_ping()
+            await self._rest()
         self._lose("no answer")
+
+    async def _rest(self) -> None:
+        """Delay the next ping for as long as the budget demands, if the host is idle.
+
+        It is idle if it has answered, and sends reports but has no other call. A request ends the
+        rest, and the ping then follows within ``PING_SECONDS``.
+        """
+        seconds = self._budget.interval_seconds - PING_SECONDS if self._budget else 0
+        if seconds > 0 and not self._unanswered and len(self._calls) == self._subscriptions > 0:
+            self._has_sent.clear()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_until_tick(seconds)):
+                    await self._has_sent.wait()
+                    await _until_next_ping()
 
     def _notice_quiet(self, replies_before: int) -> None:
         """Call ``on_quiet`` if the connection is open and its reply count is still
@@ -296,6 +327,8 @@ class AgentConnection:
         if self._failure:
             return
         self._failure = failure
+        if self._budget:
+            self._budget.connections -= 1
         self._tasks.cancel_all()
         for call in self._calls.values():
             call.changed.set()
@@ -304,7 +337,12 @@ class AgentConnection:
 
 async def _until_next_ping() -> None:
     """Sleep for about ``PING_SECONDS``, until a multiple of ``PING_TICK_SECONDS``."""
-    await asyncio.sleep(PING_SECONDS - asyncio.get_running_loop().time() % PING_TICK_SECONDS)
+    await asyncio.sleep(_until_tick(PING_SECONDS))
+
+
+def _until_tick(seconds: float) -> float:
+    """Shorten a delay so that it ends at a multiple of ``PING_TICK_SECONDS``."""
+    return seconds - (asyncio.get_running_loop().time() + seconds) % PING_TICK_SECONDS
 
 
 async def last_line(output: asyncssh.SSHReader[bytes]) -> str:

@@ -26,10 +26,12 @@ from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import StoredKeys, Unreachable, no_stored_keys
 from oned.controller.drivers.ssh.connection import AgentConnection, AgentEnded, last_line
 from oned.controller.drivers.ssh.login import Login
+from oned.controller.drivers.ssh.ping_budget import PingBudget
 from oned.controller.drivers.ssh.replies import one_line
 from oned.controller.drivers.ssh.streams import WINDOW_BYTES, ProgramStream
 from oned.controller.drivers.ssh.uploads import Uploads
 from oned.errors import describe
+from oned.net import tcp
 from oned.resources.trust.methods import Scan
 
 T = TypeVar("T")
@@ -67,6 +69,7 @@ class Launcher:
     ) -> None:
         self._login = Login(directory, timeouts.ssh, stored)
         self._timeouts = timeouts
+        self._pings = PingBudget()
         self._start_seconds = START_SECONDS * timeouts.factor("ssh")
         self._stream_seconds = STREAM_START_SECONDS * timeouts.factor("ssh")
         self._private = (directory, *private)
@@ -198,9 +201,19 @@ class Launcher:
             process = await ssh.create_process(
                 f"{self._run_module} oned.agent.serve", encoding=None, window=REPLY_BYTES_MAX
             )
-            connection = AgentConnection(host, process, Uploads(ssh, self._private), self._timeouts)
+            uploads = Uploads(ssh, self._private)
+            budget = self._pings if self._watch_machine(ssh) else None
+            connection = AgentConnection(host, process, uploads, self._timeouts, budget)
             await connection.accept(token)
             return connection
+
+    def _watch_machine(self, ssh: asyncssh.SSHClientConnection) -> bool:
+        """Have TCP keepalives notice the host's death, and return False if they cannot.
+
+        They end a second before unanswered pings would, because the kernel's timers run late.
+        """
+        is_direct, socket = ssh.get_extra_info("is_direct"), ssh.get_extra_info("socket")
+        return bool(is_direct and socket) and tcp.keep_alive(socket, self._timeouts.ssh - 1)
 
     async def _install(self, ssh: asyncssh.SSHClientConnection, host: str) -> None:
         """Install this version of the agent on a host.

@@ -72,6 +72,11 @@ class _Settings(NamedTuple):
     is_known: bool
     keys: list[asyncssh.SSHKey]
 
+    @property
+    def is_direct(self) -> bool:
+        """Whether the TCP connection goes to the host itself, not to a jump host or a proxy."""
+        return not (self.options.tunnel or self.options.proxy_command)
+
 
 class _Dialer:
     """Opens TCP connections with our own resolver and timeout. asyncssh takes it as a
@@ -129,9 +134,12 @@ class Login:
         """Log in to a host whose key is known, and return the connection or raise ``Unreachable``.
 
         A nonzero ``connect_seconds`` is a separate timeout for the TCP connection. It is ignored
-        with a jump host or a proxy command.
+        with a jump host or a proxy command. Without either, the extra info ``is_direct`` is True.
         """
-        return await self._reach(host, await self._load(host), asyncssh.connect, connect_seconds)
+        settings = await self._load(host)
+        ssh = await self._reach(host, settings, asyncssh.connect, connect_seconds)
+        ssh.set_extra_info(is_direct=settings.is_direct)
+        return ssh
 
     async def public_key(self) -> str:
         """Return the zone's public key as ``TYPE BASE64``, or raise ``NotAttempted``."""
@@ -203,8 +211,7 @@ class Login:
         options, advice, is_known, _ = settings
         try:
             async with asyncio.timeout(self._seconds):
-                is_direct = not (options.tunnel or options.proxy_command)
-                tunnel: Any = dialer if is_direct else ()
+                tunnel: Any = dialer if settings.is_direct else ()
                 return await handshake(host, tunnel=tunnel, config=None, options=options)
         except (socket.gaierror, UnicodeError):
             raise NotAttempted(advice.not_resolved()) from None

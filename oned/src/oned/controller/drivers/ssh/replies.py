@@ -46,7 +46,8 @@ def parse(line: bytes) -> Reply:
 
 def one_line(text: str) -> str:
     """Truncate a text and replace control characters by spaces, for logs, terminals and XML."""
-    return _UNPRINTABLE.sub(" ", text[:TEXT_MAX]).strip()
+    text = text[:TEXT_MAX]
+    return (text if text.isprintable() else _UNPRINTABLE.sub(" ", text)).strip()
 
 
 def _limited(value: Any) -> Any:
@@ -54,16 +55,15 @@ def _limited(value: Any) -> Any:
 
     Raises ``ValueError`` for a negative or huge integer, or a list or dict with too many items.
     """
-    match value:
-        case str():
-            return one_line(value)
-        case int() if not 0 <= value <= NUMBER_MAX:
-            raise ValueError("a number is out of range")
-        case list() | dict() if len(value) > ITEMS_MAX:
-            raise ValueError("too many items")
-        case list():
-            return [_limited(item) for item in value]
-        case dict():
-            return {one_line(key): _limited(item) for key, item in value.items()}
-        case _:
-            return value
+    kind = type(value)  # A host's first report has thousands of values, and ``match`` is slow.
+    if kind is str:
+        return one_line(value)
+    if kind is int and not 0 <= value <= NUMBER_MAX:
+        raise ValueError("a number is out of range")
+    if kind is not list and kind is not dict:
+        return value
+    if len(value) > ITEMS_MAX:
+        raise ValueError("too many items")
+    if kind is list:
+        return [*map(_limited, value)]
+    return dict(zip(map(one_line, value), map(_limited, value.values()), strict=True))

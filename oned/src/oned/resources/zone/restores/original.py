@@ -22,8 +22,8 @@ _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
 _DATASTORES = rows.loose("datastore_pool", "SELECT body FROM datastore_pool ORDER BY oid")
 
 # An agent is a `python3 -ES` in its version's directory. It outlives its leader by a minute, or by
-# the rest of its orders. But every leader pings every three seconds, so the kernel knows
-# whether it is there. If ss cannot tell, the agent counts as connected.
+# the rest of its orders. But a leader's machine sends a ping or a TCP keepalive every three
+# seconds, which the kernel counts. If ss cannot tell, the agent counts as connected.
 SCRIPT = r"""
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 agents=$(readlink -f ~/.oned/agents) || agents=none
@@ -34,11 +34,15 @@ leaders() {
         set -- $(tr '\0' '\n' <"$process/environ" | sed -n 's/^SSH_CONNECTION=//p')
         [ $# = 4 ] || continue
         socket=$(ss -Htni state established "dst [$1]:$2 and sport = :$4") || socket=unknown
-        silent_ms=$(echo "$socket" | sed -n 's/.* lastrcv:\([0-9]*\).*/\1/p')
-        [ -n "$socket" ] && [ "${silent_ms:-0}" -lt 7000 ] && echo "leader $1"
+        received=$(echo "$socket" | sed -n 's/.* segs_in:\([0-9]*\).*/\1/p')
+        [ -n "$socket" ] && echo "$1 $2 ${received:-unknown-$round}"
     done
 }
-[ -z "$(leaders)" ] || { sleep 7; leaders; }
+before=$(round=1; leaders)
+if [ -n "$before" ]; then
+    sleep 7
+    (round=2; leaders) | grep -vxF "$before" | sed 's/ .*//; s/^/leader /'
+fi
 echo end
 """
 
