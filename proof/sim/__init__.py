@@ -14,6 +14,7 @@ clients     XML-RPC clients that record their histories
 faults      the faults, and each seed's plan of them
 ledger      the ground truth: leaders, committed entries, the reference tables
 rules       safety invariants, checked after every event
+decoded     checks the cache of decoded objects against the stored bodies
 liveness    scenarios that a healed zone must complete within a time limit
 scenarios   scenarios that expose bugs which random faults rarely reach
 situations  building blocks of scenarios

@@ -16,7 +16,7 @@ from typing import TypeVar
 
 from oned.model.tables import levels
 from proof.linearizability import Outcome
-from proof.sim import faults, liveness
+from proof.sim import decoded, faults, liveness
 from proof.sim.limits import set_limits
 from proof.sim.logs import configure_logs
 from proof.sim.rules import Broken, Violation
@@ -127,12 +127,15 @@ def run_world(
     with _directory() as directory:
         trial = build(directory)
         world = trial.world
+        decoded.watch(lambda: world.rules)
         try:
             live(trial)
+            decoded.check_all(world.rules)
         except Broken as broken:
             violation = broken.violation
             world.note(str(violation))
         finally:
+            decoded.unwatch()
             world.end()
     return trial, Result(
         seed,

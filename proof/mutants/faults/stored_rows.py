@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.mutant import Edit, Mutant
+from proof.mutants.mutant import CLOUD, Edit, Mutant
 
 _DRAFT, _MIGRATIONS, _OPERATIONS, _LEASES, _INTERRUPTIONS = (
     f"tests/oned/resources/{file}.py::test"
@@ -21,6 +21,13 @@ MUTANTS = (
         "recent-row-outlives-its-change",
         "A row that is kept in memory follows every applied entry.",
         (Edit("oned.storage.recent_rows", "for statement in statements:", "for statement in ():"),),
+    ),
+    Mutant(
+        "decoded-objects-share-their-sets",
+        "No handler can change what another reads from the cache of decoded objects.",
+        (Edit("oned.model.pools.elements", "copy=set,", "copy=lambda ids: ids,"),),
+        runs=CLOUD,
+        rule="a cached object equals its stored body",
     ),
     Mutant(
         "unchanged-row-needs-no-commit",

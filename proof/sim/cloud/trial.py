@@ -13,6 +13,7 @@ from typing_extensions import override
 
 from oned.agent.protocol import Token
 from oned.controller.drivers.interface import TokenRejected
+from proof.sim import decoded
 from proof.sim.cloud import faults
 from proof.sim.cloud.driver import Route
 from proof.sim.cloud.hypervisor import Health, Hypervisor
@@ -59,6 +60,7 @@ class CloudTrial(Trial):
         self.wait(CONVERGE_SECONDS, lambda: self.world.is_upgraded, "a leader is elected")
         self.complete(self.users.set_up())
         self.come_to_rest()
+        decoded.check_all(self.world.rules)
 
     def is_at_rest(self) -> bool:
         return (
@@ -104,6 +106,7 @@ class CloudTrial(Trial):
                 faults.lose_power(self.world, host)()
                 self.complete(self._repeat_everything(host))
         judge = self.world.judge
+        decoded.check_all(self.world.rules)
         judge.run_fsck()
         errors = (each.text for each in judge.inconsistencies if not each.is_warning)
         judge.require(("fsck finds nothing", text) for text in errors)

@@ -7,17 +7,14 @@ from dataclasses import replace
 import pytest
 from lxml import etree
 
-from oned.model.access.permissions import Lock, Permissions
+from oned.model.access.permissions import Lock
 from oned.model.pools import xml
 from oned.model.pools.objects import MODELS
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.resources import catalogue  # noqa: F401  # imports every kind
-from oned.resources.documents import Document
-from oned.resources.hosts.model import Capacity, Host
 from oned.resources.images import Image
-from oned.resources.settings.backup_settings import Backups
 from oned.resources.vm_sets.backupjobs.model import BackupJob
-from oned.resources.vms.model import HistoryRecord, Vm
+from oned.resources.vms.model import Vm
 from oned.template import Template
 
 KINDS = sorted((model.KIND for model in MODELS.values()), key=lambda kind: kind.root)
@@ -143,59 +140,6 @@ def test_sql_reads_only_what_no_users_markup_precedes():
     for kind, path in ((Image.KIND, "SIZE"), (Vm.KIND, "EGID"), (Vm.KIND, "LOCK/TIME")):
         with pytest.raises(ValueError, match="SQL cannot tell"):
             BodyPath(kind, path).number_in_sql("body")
-
-
-@pytest.mark.parametrize(
-    ("changes", "is_usual"),
-    [
-        ({}, True),
-        ({"name": "é x", "type": -1, "permissions": Permissions(0o751)}, True),
-        ({"template": Template.parse('A="</TEMPLATE></DOCUMENT>\n" TEMPLATE=[B=1]')}, True),
-        ({"lock": Lock(1, 2, 3)}, True),
-        ({"name": "a&<b>"}, False),
-        ({"unknown_xml": "<NEW><TEMPLATE>1</TEMPLATE></NEW>"}, False),
-    ],
-)
-def test_a_whole_body_reads_back_with_and_without_the_parser(changes, is_usual):
-    document = replace(Document(oid=1, name="a", type=7), **changes)
-    body = document.body()
-    assert bool(Document.KIND.usual_bodies.read(body)) == is_usual
-    assert Document.parse(body) == Document.parse(f"{body}\n") == document
-
-
-RECORD = HistoryRecord(
-    oid=1, hostname="a b", hid=2, cid=3, stime=4, vm_mad="kvm", tm_mad="ssh", ds_id=5, action=6
-)
-
-
-@pytest.mark.parametrize(
-    ("changes", "is_usual"),
-    [
-        ({}, True),
-        ({"record": RECORD, "egid": 4, "lock": Lock(1, 2, 3), "sched_actions": {7, 8}}, True),
-        ({"backups": Backups({"MODE": "FULL"}, frozenset({3}))}, True),
-        ({"spec": Template.parse("CPU=1 NIC=[A=1]"), "template": Template.parse("A=2")}, True),
-        ({"template": Template.parse('TEMPLATE=[A="<TEMPLATE></TEMPLATE>"]')}, True),
-        ({"template": Template.parse('A="</USER_TEMPLATE>"')}, False),
-        ({"spec": Template.parse('USER_TEMPLATE=[A="</TEMPLATE>"]')}, False),
-        ({"record": replace(RECORD, hostname="a&b")}, False),
-        ({"record": replace(RECORD, tm_mad="")}, False),
-        ({"unknown_xml": "<NEW>1</NEW>"}, False),
-    ],
-)
-def test_a_vm_reads_back_with_and_without_the_parser(changes, is_usual):
-    vm = replace(Vm(oid=1, name="a", stime=7), **changes)
-    assert bool(Vm.KIND.usual_bodies.read(body := vm.body())) == is_usual
-    assert Vm.parse(body) == Vm.parse(f"{body}\n") == vm
-
-
-@pytest.mark.parametrize(("text", "is_usual"), [("A=1", True), ("USER_TEMPLATE=[A=1]", False)])
-def test_a_host_reads_back_with_and_without_the_parser(text, is_usual):
-    host = Host(oid=1, name="a", im_mad="kvm", vm_mad="qemu", cluster_id=2, cluster="c")
-    host.template, host.share = Template.parse(text), {it: at for at, it in enumerate(host.share)}
-    host.book(9, Capacity(100, 200, 300), arrives=True)
-    assert bool(Host.KIND.usual_bodies.read(body := host.body())) == is_usual
-    assert Host.parse(body) == Host.parse(f"{body}\n") == host
 
 
 def test_copies_of_a_shared_object_are_independent():

@@ -116,14 +116,15 @@ def test_stored_attributes_are_read_as_an_xml_parser_reads_them(first):
 )
 def test_derived_values_are_shared_only_until_a_change(change):
     stored = "<A><![CDATA[shared]]></A>"
-    first, second = Template.from_stored_xml(stored), Template.from_stored_xml(stored)
+    first = Template.from_stored_xml(stored)
+    second = first.as_stored()
     assert first == second
     first.derived["key"] = "value"
     for other in (second, first.copy()):
         assert other.derived == {"key": "value"}
         change(other)
         assert other.derived == {}
-    assert Template.from_stored_xml(stored).values("A") == first.values("A") == ["shared"]
+    assert first.as_stored().values("A") == first.values("A") == ["shared"]
 
 
 @pytest.mark.parametrize(

@@ -19,6 +19,7 @@ from oned.telemetry.metrics import Metrics
 
 has_pool = property(lambda backend: backend.disk_type == DISK_TYPE)
 is_mounted = property(lambda datastore: datastore.tm_mad in retired.MOUNTED)
+usual_bodies = property(lambda kind: retired.UsualBodies(kind.root, kind.elements))
 is_pooled = property(lambda image: image.disk_type == DISK_TYPE.number)
 
 

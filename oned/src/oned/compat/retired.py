@@ -9,7 +9,7 @@ host to do some work.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias, TypeVar
@@ -31,6 +31,8 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.slices import at_once
 from oned.model.common import checks
 from oned.model.pools import markup
+from oned.model.pools.elements import Element
+from oned.model.pools.xml import Body
 from oned.model.tables import attributes, levels, orders, rows
 from oned.model.tables.entry import Reader, Statement
 from oned.resources.apps import files
@@ -289,3 +291,19 @@ def skip_attribute(body: str, start: int) -> tuple[str, int]:
 def compiled_on_first_use() -> Iterator[None]:
     """Do nothing. In 0.6, dataclasses defined in this block compiled their methods on first use."""
     yield
+
+
+@dataclass
+class UsualBodies:
+    """Reads the attributes of whole objects, as ``PoolObject.parse`` now does."""
+
+    root: str
+    elements: Sequence[Element]
+    mostly_same: Collection[str] = ()
+
+    def read(self, body: str) -> dict[str, Any] | None:
+        """Return an object's attributes, or None if its body has undeclared elements."""
+        parsed = Body(body)
+        if parsed.other_than(frozenset(element.tag for element in self.elements)):
+            return None
+        return {element.name: element.read(parsed) for element in self.elements if element.name}

@@ -49,7 +49,6 @@ class Cluster(PoolObject):
             references("vnets"),
             TEMPLATE,
         ),
-        is_read_mostly=True,
         taken_by="CLUSTER",
         last_id=99,
         last_counts=True,

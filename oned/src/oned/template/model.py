@@ -7,7 +7,7 @@ A name is case-insensitive, and may occur several times. A value is either *plai
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, MutableSet, Sequence
-from functools import cached_property, lru_cache
+from functools import cached_property
 from itertools import chain
 from typing import Any
 
@@ -27,8 +27,16 @@ from oned.template.xml import element, parse_stored, parse_xml
 _SEARCHES_MAX = 16
 """Lookups that search a template's unparsed XML for a name. For more, parsing is cheaper."""
 
-_SHARED_LENGTH_MAX = 16 * 1024
-"""The longest stored template whose parsed form is cached."""
+
+class _Stored:
+    """A stored template's XML and, once one of its copies has parsed it, its attributes by name."""
+
+    __slots__ = ("by_name", "derived", "xml")
+
+    def __init__(self, xml: str) -> None:
+        self.xml = xml
+        self.by_name: dict[str, list[Attribute]] | None = None
+        self.derived: dict[Hashable, Any] = {}
 
 
 class Template:
@@ -39,10 +47,11 @@ class Template:
     Attributes:
         notes: warnings about the text that it was parsed from. A copy has none.
         derived: a cache for values that are computed from the attributes alone. Every change
-            empties it, and templates with the same content may share it.
+            empties it, and unchanged copies share it.
     """
 
     notes: Sequence[str] = ()
+    _stored: _Stored | None = None
 
     def __init__(self, attributes: Iterable[Attribute] = ()) -> None:
         self._parsed: dict[str, list[Attribute]] | None = {}
@@ -96,20 +105,36 @@ class Template:
     @classmethod
     def from_stored_xml(cls, content: str) -> Template:
         """Wrap the well-formed content of a stored template's root element, without parsing it."""
-        template = cls()
+        return cls._of(_Stored(content))
+
+    @classmethod
+    def _of(cls, stored: _Stored) -> Template:
+        template = object.__new__(cls)
         template._parsed = None
-        template._xml = content
+        template._stored = stored
+        template._xml = stored.xml
         template._searches_left = _SEARCHES_MAX
+        template.derived = stored.derived
         return template
+
+    def as_stored(self) -> Template:
+        """Return an independent template that equals this one after it was stored and loaded."""
+        if self._xml is None:
+            self.to_xml()
+        stored = self._stored
+        if stored is None or stored.xml is not self._xml:
+            stored = _Stored(self._xml or "")
+        return Template._of(stored)
 
     @property
     def _attributes(self) -> dict[str, list[Attribute]]:
         """The attributes by name. A stored template's XML is parsed at the first access."""
         if self._parsed is None:
-            content = self._xml or ""
-            parse = _parse_shared if len(content) <= _SHARED_LENGTH_MAX else _parse
-            by_name, self.derived = parse(content)
-            self._parsed = by_name.copy()
+            stored = self._stored
+            assert stored is not None
+            if stored.by_name is None:
+                stored.by_name = _by_name(parse_stored(stored.xml))
+            self._parsed = stored.by_name.copy()
         return self._parsed
 
     @cached_property
@@ -218,12 +243,13 @@ class Template:
 
     def _append(self, attribute: Attribute) -> None:
         """Add an attribute without validating it, and drop the cached XML."""
-        if (existing := self._attributes.get(name := attribute.name)) is None:
-            self._attributes[name] = [attribute]
+        by_name = self._attributes if self._parsed is None else self._parsed
+        if (existing := by_name.get(name := attribute.name)) is None:
+            by_name[name] = [attribute]
         elif name in self._unshared:
             existing.append(attribute)
         else:
-            self._attributes[name] = [*existing, attribute]
+            by_name[name] = [*existing, attribute]
             self._unshared.add(name)
         self._xml = None
         self.derived = {}
@@ -247,11 +273,12 @@ class Template:
     def copy(self) -> Template:
         """An independent template with the same attributes."""
         if self._parsed is None:
-            return Template.from_stored_xml(self._xml or "")
+            return self.as_stored()
         copy = Template()
         copy._parsed = self._parsed.copy()
         copy.derived = self.derived
         copy._xml = self._xml
+        copy._stored = self._stored
         self._unshared = set()
         return copy
 
@@ -317,15 +344,3 @@ def _by_name(attributes: Iterable[Attribute]) -> dict[str, list[Attribute]]:
     for attribute in attributes:
         by_name.setdefault(attribute.name, []).append(attribute)
     return by_name
-
-
-def _parse(content: str) -> tuple[dict[str, list[Attribute]], dict[Hashable, Any]]:
-    """Parse a stored template's XML.
-
-    Return its attributes by name, and an empty dict to serve as the template's cache of derived
-    values.
-    """
-    return _by_name(parse_stored(content)), {}
-
-
-_parse_shared = lru_cache(maxsize=128)(_parse)

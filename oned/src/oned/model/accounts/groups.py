@@ -17,7 +17,6 @@ KIND = Kind(
     root="GROUP",
     elements=(ID, NAME, TEMPLATE, references("users"), ids("admins")),
     same=(("gid", "oid"), ("gname", "name")),
-    is_read_mostly=True,
     taken_by="GROUP",
     last_id=99,
     shared=True,

@@ -116,6 +116,7 @@ KIND = Kind(
             lambda tokens: "".join([token.to_xml() for token in tokens]),
             _read_tokens,
             is_repeated=True,
+            copy=list,
         ),
         TEMPLATE,
         Element(
@@ -123,6 +124,7 @@ KIND = Kind(
             "STAMP",
             lambda stamp: f"<STAMP>{xml.escape(stamp)}</STAMP>" if stamp else "",
             lambda body: body.text("STAMP"),
+            is_immutable=True,
         ),
         Element(
             "denied",
@@ -134,7 +136,6 @@ KIND = Kind(
         Element("factor", "SECOND_FACTOR", Factor.to_xml, _read_factor, is_immutable=True),
     ),
     same=(("uid", "oid"), ("uname", "name")),
-    is_read_mostly=True,
     taken_by="USER",
     last_id=1,
     last_counts=True,

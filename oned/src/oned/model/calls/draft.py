@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable
+from itertools import chain, starmap
 from typing import Any, Self, TypeVar, cast
 
 from oned.model.calls.call import Call
@@ -168,10 +169,13 @@ class Draft:
             write(value)
         for (model, oid), edited in self._objects.items():
             WRITTEN.run(self, edited)
-            self._set_references(edited)
-            self._set(model.KIND.rows, (oid,), row := edited.row())
+            if model.KIND.relations:
+                self._set_references(edited)
+            self._set(table := model.KIND.rows, (oid,), row := edited.row())
+            before = self._writes[table][oid,].before
+            edited.remember(body := str(row[2]), str(before[2]) if before else "")
             self._set_derived(model, oid, edited)
-            yield OBJECT + len(str(row[2]))
+            yield OBJECT + len(body)
 
     def _changed(self) -> list[Write]:
         """Return the writes that change a row; if there are none, at most one redundant update.
@@ -179,7 +183,7 @@ class Draft:
         The redundant update sends the call through the Raft log, which a deposed leader cannot
         commit to.
         """
-        writes = [write for table in self._writes.values() for write in table.values()]
+        writes = [*chain.from_iterable(map(dict.values, self._writes.values()))]
         changed = [write for write in writes if write.before != write.after]
         # A call that sets what is already stored still commits an entry: a deposed leader with
         # outdated rows must not report success.
@@ -191,7 +195,7 @@ class Draft:
 
     def _counters(self) -> list[Statement]:
         """Return the statements that raise the ID counters to the last IDs that the draft used."""
-        return [counters.raise_to(table, oid) for table, oid in self._last_ids.items()]
+        return [*starmap(counters.raise_to, self._last_ids.items())]
 
     def edit(self, model: type[T], oid: int) -> T:
         """Return an object to modify, the same instance each time. No right is checked.

@@ -9,6 +9,7 @@ Begin reading at ``objects``.
 
 objects          ``PoolObject``, the base class of models, and ``Kind``
 elements         declares how each attribute of a model is written and read
+decoded          the cache of decoded objects
 xml              renders XML, and parses bodies
 paths            reads and replaces parts of a body without parsing it, with the help of ``markup``
 differences      compares two versions of a body

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from functools import lru_cache
-from operator import attrgetter, call
+from functools import lru_cache, partial
+from operator import attrgetter, call, methodcaller
 from typing import Any, NamedTuple
 
 from oned.model.access.permissions import Lock, Permissions
@@ -62,6 +62,7 @@ class Element(NamedTuple):
         is_immutable: copies of an object may share its value.
         is_template: it is a ``Template``, which may be large.
         is_repeated: a body may have several.
+        copy: returns what ``reread`` does for a mutable value, but faster.
     """
 
     name: str
@@ -74,6 +75,11 @@ class Element(NamedTuple):
     is_immutable: bool = False
     is_template: bool = False
     is_repeated: bool = False
+    copy: Callable[[Any], Any] | None = None
+
+    def reread(self, value: Any) -> Any:
+        """Write a value and read it again, which gives an independent copy of its stored form."""
+        return self.parse(self.write(value))
 
     def parse(self, stored: str) -> Any:
         """Parse ``stored``, the XML of just this element, and return the attribute's value.
@@ -99,10 +105,11 @@ def number(name: str, tag: str = "", *, column: bool = False) -> Element:
     return Element(
         name,
         tag,
-        lambda value: f"<{tag}>{value}</{tag}>",
+        f"<{tag}>{{}}</{tag}>".format,
         lambda body: body.integer(tag),
         column,
         usual=Usual(f"<{tag}>(-?[0-9]++)</{tag}>", int),
+        is_immutable=True,
     )
 
 
@@ -112,9 +119,10 @@ def flag(name: str, tag: str = "") -> Element:
     return Element(
         name,
         tag,
-        lambda value: f"<{tag}>{int(value)}</{tag}>",
+        f"<{tag}>{{:d}}</{tag}>".format,
         lambda body: body.integer(tag) == 1,
         usual=Usual(f"<{tag}>([01])</{tag}>", "1".__eq__),
+        is_immutable=True,
     )
 
 
@@ -124,9 +132,10 @@ def text(name: str, tag: str = "") -> Element:
     return Element(
         name,
         tag,
-        lambda value: f"<{tag}>{xml.escape(value)}</{tag}>",
+        partial(xml.leaf, tag),
         lambda body: body.text(tag),
         usual=Usual(f"<{tag}>([^<&\r]*+)</{tag}>", str),
+        is_immutable=True,
     )
 
 
@@ -139,6 +148,7 @@ def quoted(name: str, tag: str = "", *, default: str = "") -> Element:
         lambda value: f"<{tag}>{xml.cdata(value)}</{tag}>",
         lambda body: body.text(tag, default),
         usual=Usual(f"<{tag}>{markup.USUAL_CDATA}</{tag}>", str, is_escaped=False),
+        is_immutable=True,
     )
 
 
@@ -153,6 +163,7 @@ def ids(name: str, tag: str = "") -> Element:
         usual=Usual(
             f"<{tag}>([<>/ID0-9]*)</{tag}>", lambda content: {*map(int, _DIGITS.findall(content))}
         ),
+        copy=set,
     )
 
 
@@ -165,6 +176,7 @@ def references(name: str) -> Element:
         lambda value: xml.ids(tag, value.inline),
         lambda body: ReferenceSet(body.integers(tag)),
         has_rows=True,
+        copy=lambda value: ReferenceSet(value.inline),
     )
 
 
@@ -172,7 +184,7 @@ def constant(tag: str, content: str = "") -> Element:
     """Declare an element that clients expect, and that is the same in all objects."""
     written = f"<{tag}>{content}</{tag}>" if content else f"<{tag}/>"
     usual = Usual(f"({re.escape(written)})", lambda _: content)
-    return Element("", tag, lambda _: written, lambda _: content, usual=usual)
+    return Element("", tag, written.format, lambda _: content, usual=usual)
 
 
 def attributes(name: str, tag: str = "") -> Element:
@@ -184,12 +196,13 @@ def attributes(name: str, tag: str = "") -> Element:
     return Element(
         name,
         tag,
-        lambda value: value.to_xml(tag),
+        methodcaller("to_xml", tag),
         lambda body: body.template(tag),
         usual=Usual(
             rf"<{tag}>((?s:.*))</{tag}>(?=</\w++>\Z)", Template.from_stored_xml, is_escaped=False
         ),
         is_template=True,
+        copy=Template.as_stored,
     )
 
 
@@ -224,6 +237,7 @@ PERMISSIONS = Element(
     Permissions.to_xml,
     _read_permissions,
     usual=Usual(f"(<PERMISSIONS>.{{{_PERMISSIONS_LENGTH}}}</PERMISSIONS>)", _parse_permissions),
+    is_immutable=True,
 )
 LOCK = Element(
     "lock",
@@ -231,12 +245,14 @@ LOCK = Element(
     lambda lock: lock.to_xml() if lock else "",
     _read_lock,
     usual=Usual(r"(<LOCK>(?:<\w++>[^<]*+</\w++>)*</LOCK>|(?!<LOCK))", _parse_lock),
+    is_immutable=True,
 )
 EGID = Element(
     "egid",
     "EGID",
     lambda gid: f"<EGID>{gid}</EGID>" if gid >= 0 else "",
     lambda body: body.integer("EGID", -1),
+    is_immutable=True,
 )
 """The one group whose rights the leader uses when it acts for the owner; absent for all groups."""
 TEMPLATE = attributes("template")

@@ -8,14 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
-from functools import cache, cached_property, lru_cache, partial
+from functools import cache, cached_property
+from operator import attrgetter
 from typing import Any, ClassVar, Self
 
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
 from oned.model.pools import xml
+from oned.model.pools.decoded import CACHE, Values
 from oned.model.pools.elements import Element, writer
-from oned.model.pools.paths import BodyPath, UsualBodies
+from oned.model.pools.paths import BodyPath
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
 from oned.model.tables import rows
@@ -33,9 +35,7 @@ MODELS: dict[ObjectType, type[PoolObject]] = {}
 """Every model that was imported; ``oned.resources.catalogue`` imports all."""
 
 _COLUMNS = ("name", "body", "uid", "gid", "owner_u", "group_u", "other_u")
-_CACHED_LENGTH_MAX = 16 * 1024
 _PARSED_WHOLE_MAX = 4096
-_Maker = Callable[[], object]
 
 
 @dataclass(frozen=True)
@@ -57,8 +57,7 @@ class Kind:
         has_sizes: the sizes of an owner's objects can be summed without reading them.
         found_by: an SQL expression over the body, which gets an index.
         live: an SQL condition for the objects that have not ended, if ended ones are kept.
-        is_read_mostly: many calls load the same body, so it is cached in parsed form.
-        mostly_same: the tags of elements without a usual form that most objects have in common.
+        is_read_mostly: unused, as is ``mostly_same``; release 0.6 accepted them.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
         private_in: the tables whose column ``oid`` lists its private objects, if it has any.
@@ -105,17 +104,50 @@ class Kind:
         """The name of the table that stores the objects."""
         return self.stored_in or f"{self.root.lower()}_pool"
 
+    def decode(self, text: str) -> Values:
+        """Parse a body, and return its object's attributes."""
+        is_long = len(text) > _PARSED_WHOLE_MAX and "TEMPLATE" in self.tags
+        body = Body(text, has_vm_templates=is_long or "USER_TEMPLATE" in self.tags)
+        values = {name: element.read(body) for name, element in self._named.items()}
+        values["unknown_xml"] = body.other_than(self.tags)
+        return values
+
+    def copied(self, values: Values) -> Values:
+        """Return the attributes of an object that shares nothing mutable with ``values``."""
+        values = values.copy()
+        for name, copy in self._copiers:
+            values[name] = copy(values[name])
+        for name, other in self.same:
+            values[name] = values[other]
+        return values
+
     @cached_property
-    def usual_bodies(self) -> UsualBodies:
-        """The fast reader that parses this kind's ordinary bodies with one regular expression."""
-        return UsualBodies(self.root, self.elements, self.mostly_same)
+    def stored_names(self) -> tuple[str, ...]:
+        """The names of the attributes that a body holds."""
+        return (*self._named, "unknown_xml")
+
+    @cached_property
+    def stored_values(self) -> Callable[[PoolObject], tuple[Any, ...]]:
+        """A function that returns an object's values for ``stored_names``."""
+        return attrgetter(*self.stored_names)
+
+    @cached_property
+    def _named(self) -> dict[str, Element]:
+        """The element from which each attribute is read: the last, if it has several."""
+        return {element.name: element for element in self.elements if element.name}
+
+    @cached_property
+    def _copiers(self) -> list[tuple[str, Callable[[Any], Any]]]:
+        """The name of each mutable attribute, and the function that copies its value."""
+        named = self._named.items()
+        return [(name, it.copy or it.reread) for name, it in named if not it.is_immutable]
 
     @cached_property
     def write(self) -> Callable[[PoolObject], str]:
         """A function that renders an object's elements as XML, without the root tag."""
         return writer(self.elements)
 
-    @property
+    @cached_property
     def setting_prefix(self) -> str:
         """The prefix of this kind's settings in oned.conf."""
         return self.configured_as or self.root
@@ -228,21 +260,21 @@ class PoolObject:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Parse a body; raise ``ValueError`` or ``KeyError`` if it is malformed."""
+        """Return a new object for a body. A malformed one raises ``ValueError`` or ``KeyError``."""
         kind = cls.KIND
-        if not kind.same and (usual := kind.usual_bodies.read(text)):
-            return cls(**usual)
-        if kind.is_read_mostly and len(text) <= _CACHED_LENGTH_MAX:
-            fixed, makers = _parse_shared(kind.type, text)
-            values = fixed | {name: make() for name, make in makers}
-        else:
-            is_long = len(text) > _PARSED_WHOLE_MAX and "TEMPLATE" in kind.tags
-            body = Body(text, has_vm_templates=is_long or "USER_TEMPLATE" in kind.tags)
-            values = {element.name: element.read(body) for element in kind.elements if element.name}
-            values["unknown_xml"] = body.other_than(kind.tags)
-        for name, other in kind.same:
-            values[name] = values[other]
-        return cls(**values)
+        if (values := CACHE.get(cls, text)) is None:
+            CACHE.put(cls, text, values := kind.decode(text))
+        return cls(**kind.copied(values))
+
+    def remember(self, body: str, former: str = "") -> None:
+        """Spare ``parse`` the work for ``body``, which this object has just rendered.
+
+        The cache forgets ``former``, the body that it replaces.
+        """
+        if "\r" not in body:  # XML reads that as a line feed.
+            kind = self.KIND
+            values = dict(zip(kind.stored_names, kind.stored_values(self), strict=True))
+            CACHE.put(type(self), body, kind.copied(values), former)
 
     def reference_sets(self) -> dict[str, ReferenceSet]:
         """Return the object's ID sets that are stored as separate rows, by relation name."""
@@ -262,7 +294,7 @@ class PoolObject:
             mode >> 8 & 1,
             mode >> 5 & 1,
             mode >> 2 & 1,
-            *[int(getattr(self, name)) for name in self.KIND.columns],
+            *map(int, map(self.__getattribute__, self.KIND.columns)),
         )
 
     def insert(self) -> Statement:
@@ -304,32 +336,9 @@ class PoolObject:
         demand.
         """
         instance = cls.parse(body)
-        for relation, members in instance.reference_sets().items():
-            members.bind(reader, relation, instance.oid)
+        for relation, element in cls.KIND.relations.items():
+            getattr(instance, element.name).bind(reader, relation, instance.oid)
         return instance
-
-
-@lru_cache(maxsize=128)
-def _parse_shared(of: ObjectType, text: str) -> tuple[dict[str, Any], list[tuple[str, _Maker]]]:
-    """Parse a body into cached parts, from which independent objects can be built.
-
-    Returns:
-        The immutable values by attribute name, and a (name, factory) pair for each mutable one.
-    """
-    kind = MODELS[of].KIND
-    body = Body(text)
-    fixed = {"unknown_xml": body.other_than(kind.tags)}
-    makers = list[tuple[str, _Maker]]()
-    for name, element in {each.name: each for each in kind.elements if each.name}.items():
-        value: Any = element.read(body)
-        if isinstance(value, int | str | Permissions | None) or element.is_immutable:
-            fixed[name] = value
-        elif isinstance(value, Template):
-            value.names()  # Copies share what is parsed.
-            makers.append((name, value.copy))
-        else:
-            makers.append((name, value.copy if type(value) is set else partial(element.read, body)))
-    return fixed, makers
 
 
 @cache

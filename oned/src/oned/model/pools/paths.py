@@ -31,28 +31,24 @@ pattern has over a thousand characters, because each element before TEMPLATE add
 Possessive quantifiers (``*+``) and atomic groups (``(?>...)``) limit backtracking.
 
 If a pattern does not match, for example because a value contains ``]`` or another release has added
-nested elements, ``markup`` walks the body instead, with equal results. Without the patterns, the
-writes of 64 clients in ``benchmarks.together`` cost 30 % more CPU time.
+nested elements, ``markup`` walks the body instead, with equal results.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from functools import cache, cached_property, lru_cache
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cache, cached_property
 from itertools import takewhile
 from typing import Any, Protocol
 
 from oned.model.pools import markup, xml
-from oned.model.pools.elements import Element, Usual
+from oned.model.pools.elements import Element
 from oned.model.pools.markup import Span
-from oned.template import Template
 
 _ANY_DEPTH = "**/"
 _TRAIL_MAX = 4096
 """How many characters at a body's end ``_from_end`` examines. Beyond that, searching is faster."""
-_SHARED_MAX = 1024
-"""The longest element that is kept parsed."""
 
 
 class Declared(Protocol):
@@ -423,60 +419,3 @@ class BodyFields:
         for path, replacement in zip(self._paths, new, strict=True):
             body = path.replace(body, replacement)
         return body
-
-
-class UsualBodies:
-    """Reads whole objects with one pattern, if every element of their kind has a usual form.
-
-    Those named in ``mostly_same`` need none. They are parsed, once for all objects that share them.
-    """
-
-    def __init__(
-        self, root: str, elements: Sequence[Element], mostly_same: Collection[str] = ()
-    ) -> None:
-        """Compile one pattern for entire bodies, if all ``elements`` have a usual form.
-
-        Elements whose tag is in ``mostly_same`` need no usual form: they are parsed, and the
-        results are cached. Without a pattern, ``read`` always returns None.
-        """
-        self._cut = {it.tag: it.name for it in elements[:-1] if it.is_template}
-        forms = [_form(it) if it.tag in mostly_same else it.usual for it in elements]
-        for at, element in enumerate(elements):
-            if element.tag in self._cut:
-                forms[at] = Usual(f"({xml.CUT.format(element.tag)})", str)
-        pairs = list(zip(elements, filter(None, forms), strict=False))
-        self._readers = [(at, it.name, form.read) for at, (it, form) in enumerate(pairs, 1)]
-        self._pattern = None
-        if all(forms):
-            self._pattern = re.compile(f"<{root}>{''.join(it.pattern for _, it in pairs)}</{root}>")
-
-    def read(self, body: str) -> dict[str, Any] | None:
-        """Return the attributes of an object, or None if its body needs the XML parser."""
-        if self._pattern is None:
-            return None
-        rest, contents = xml.split_templates(body) if self._cut else (body, {})
-        if not (match := self._pattern.fullmatch(rest)) or contents.keys() != self._cut.keys():
-            return None
-        values = {name: read(match[at]) for at, name, read in self._readers if name}
-        for tag, content in contents.items():
-            values[self._cut[tag]] = Template.from_stored_xml(content)
-        return values
-
-
-def _form(element: Element) -> Usual:
-    """Build a usual form that captures an element's entire XML, and parses it with a cache."""
-    parse_shared = lru_cache(maxsize=64)(element.parse)
-
-    def read(stored: str) -> Any:
-        """Parse the element's XML and return its value. Short XML is parsed through a cache."""
-        if len(stored) > _SHARED_MAX:
-            return element.parse(stored)
-        return parse_shared(stored) if element.is_immutable else element.read(_parsed(stored))
-
-    return Usual(f"({_skipping([element])})", read)
-
-
-@lru_cache(maxsize=64)
-def _parsed(stored: str) -> xml.Body:
-    """Parse an XML fragment as the children of a body, and cache the result."""
-    return xml.Body(f"<BODY>{stored}</BODY>")

@@ -37,6 +37,12 @@ def escape(text: str) -> str:
     return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
 
 
+def leaf(tag: str, text: str) -> str:
+    """Render an element whose content is the escaped ``text``."""
+    is_plain = "&" not in text and "<" not in text and ">" not in text
+    return f"<{tag}>{text if is_plain else escape(text)}</{tag}>"
+
+
 def cdata(text: str) -> str:
     """Wrap ``text`` in CDATA. A ``]]>`` inside is split over two sections."""
     return f"<![CDATA[{text.replace(']]>', ']]]]><![CDATA[>')}]]>"

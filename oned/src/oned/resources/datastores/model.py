@@ -62,7 +62,6 @@ class Datastore(Member):
             *(number("total_mb"), number("free_mb"), number("used_mb")),
             *(references("images"), TEMPLATE),
         ),
-        is_read_mostly=True,
         taken_by="DATASTORE",
         last_id=99,
         last_counts=True,

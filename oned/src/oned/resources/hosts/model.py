@@ -93,7 +93,9 @@ class Host(PoolObject):
         elements=(
             *(ID, NAME, number("state"), number("state", "PREV_STATE")),
             *(quoted("im_mad"), quoted("vm_mad"), number("cluster_id"), text("cluster")),
-            Element("share", "HOST_SHARE", _write_share, _read_share, usual=_USUAL_SHARE),
+            Element(
+                "share", "HOST_SHARE", _write_share, _read_share, usual=_USUAL_SHARE, copy=dict
+            ),
             *(ids("vms"), TEMPLATE, constant("MONITORING")),
         ),
         taken_by="HOST",

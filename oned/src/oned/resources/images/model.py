@@ -125,7 +125,6 @@ class Image(PoolObject):
             *(INCREMENTS, DISK_IDS),
         ),
         found_by=SOURCE_END.format("body"),
-        is_read_mostly=True,
         taken_by="IMAGE",
         per_owner=True,
         level=Level.VMS,

@@ -131,4 +131,4 @@ def _write(trees: dict[int, Tree]) -> str:
 OF_IMAGE = Element(
     "snapshots", "SNAPSHOTS", Tree.to_xml, lambda it: _read(it).get(NONE, EMPTY), is_immutable=True
 )
-OF_DISKS = Element("snapshots", "SNAPSHOTS", _write, _read, is_repeated=True)
+OF_DISKS = Element("snapshots", "SNAPSHOTS", _write, _read, is_repeated=True, copy=dict)

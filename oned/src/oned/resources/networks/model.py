@@ -63,6 +63,7 @@ _PARENT = Element(
         f"<PARENT_NETWORK_ID>{oid}</PARENT_NETWORK_ID>" if oid >= 0 else "<PARENT_NETWORK_ID/>"
     ),
     lambda body: body.integer("PARENT_NETWORK_ID", -1),
+    is_immutable=True,
 )
 
 
@@ -111,7 +112,6 @@ class Network(Member):
             *(constant("UPDATING_VMS"), constant("ERROR_VMS"), TEMPLATE, _RANGES),
         ),
         has_sizes=True,
-        is_read_mostly=True,
         taken_by="NET",
         per_owner=True,
         called="virtual network",
@@ -147,6 +147,11 @@ class Network(Member):
         network.template = Template.from_stored_xml(attributes)
         network.ranges = ranges
         return network
+
+    def remember(self, body: str, former: str = "") -> None:
+        """Cache a small network's body. ``parse`` never looks for a large one's."""
+        if len(body) <= _PARSED_AT_ONCE:
+            Member.remember(self, body, former)
 
     @property
     def is_reservation(self) -> bool:

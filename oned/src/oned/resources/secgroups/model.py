@@ -35,7 +35,6 @@ class SecurityGroup(PoolObject):
         per_owner=True,
         last_id=99,
         has_sizes=True,
-        is_read_mostly=True,
         called="security group",
         stored_in="secgroup_pool",
         level=Level.OPERATIONS,

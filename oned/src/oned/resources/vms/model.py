@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, fields
 from functools import cache, wraps
-from operator import call
+from operator import attrgetter, call
 from typing import Any, ClassVar, Self, TypeVar, cast
 
 from oned.model.access.acl import ObjectType
@@ -125,6 +125,13 @@ def _record(texts: Iterable[str]) -> HistoryRecord:
     return HistoryRecord(**dict(zip(_RECORD_TYPES, values, strict=True)))
 
 
+_record_values = attrgetter(*_RECORD_TYPES)
+
+
+def _copy_record(record: HistoryRecord | None) -> HistoryRecord | None:
+    return record and _record(_record_values(record))
+
+
 _RECORDS = Element(
     "record",
     "HISTORY_RECORDS",
@@ -136,6 +143,7 @@ _RECORDS = Element(
         "</HISTORY_RECORDS>",
         read=lambda texts: _record(texts) if texts else None,
     ),
+    copy=_copy_record,
 )
 
 
@@ -172,7 +180,6 @@ class Vm(PoolObject):
             backup_settings.ELEMENT,
             EGID,
         ),
-        mostly_same=("SNAPSHOTS", "BACKUPS", "EGID"),
         live=f"state != {State.DONE.value[0]}",
         called="virtual machine",
         level=Level.VMS,
