@@ -94,6 +94,9 @@ class Database:
     def serves(self) -> bool:
         return self.state.serving
 
+    def is_stalled(self) -> bool:
+        return self.status().is_stalled
+
     def leads(self, *, is_confirmed=False) -> bool:
         """It has no lease, so each confirmation takes a read barrier."""
         status = self.status()

@@ -10,6 +10,7 @@ import asyncio
 from contextlib import AbstractContextManager, nullcontext
 
 from oned.api.forwarding import Forwarder
+from oned.api.freshness import Tables
 from oned.api.leader import Leader
 from oned.api.services import Services
 from oned.api.steps import parse
@@ -59,10 +60,15 @@ class Dispatcher:
             caller, tables = await self._authentication.authenticate(request)
             self._in_progress.add(caller)
             try:
-                with self._watch_client(request):
-                    response: Response | None = await self._routing.route(request, caller, tables)
-                    if response is None:
-                        response = await self._execution.execute(request, caller)
+                if request.method.writes and tables is Tables.LEADING:
+                    response = await self._execution.execute(request, caller)
+                else:
+                    with self._watch_client(request):
+                        forwarded = await self._routing.route(request, caller, tables)
+                        if forwarded is None:
+                            response = await self._execution.execute(request, caller)
+                        else:
+                            response = forwarded
             except (NotLeader, PassToNewLeader) as reason:
                 response = await self._routing.forward_to_successor(request, reason)
             except Failure as failure:

@@ -352,6 +352,10 @@ class Node:
         """Return this server's Raft role, term, log indexes and members."""
         return self._report.of_raft()
 
+    def is_stalled(self) -> bool:
+        """Return True if this server leads, but has completed no change for too long."""
+        return self._status.is_stalled
+
     def serves(self) -> bool:
         """Return True if this server may answer calls from its tables."""
         return self._report.serves()
@@ -405,7 +409,8 @@ class Node:
             raise MembershipPending(
                 "too few voters would be reachable after this change: restore the others first"
             )
-        change = self.store.credentials.encrypted(change, self.reader)
+        store = self._replica.store
+        change = store.credentials.encrypted(change, store)
         data = encode(change, self.observers.stamp()) if change.statements else b""
         done = self._proposals.add(data, configuration, term)
         self._steps.schedule()

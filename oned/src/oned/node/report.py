@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from oned import __version__
-from oned.fitness import stalls
 from oned.model import activation, takeover
 from oned.model.accounts import protection
 from oned.model.tables import backup_report
@@ -73,7 +72,7 @@ class Report:
             serving=self.serves(),
             configuration=core.configuration,
             disk_delay=0.0 if self._status.is_stuck else core.disk_delay,
-            is_stalled=self._status.stalled_seconds >= stalls.REFUSE_SECONDS,
+            is_stalled=self._status.is_stalled,
         )
 
     def of_troubles(self) -> Iterator[str]:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from oned.errors import DatabaseFailed, DatabaseFull, ForeignDatabase, StorageError
+from oned.fitness import stalls
 from oned.raft.timing import NOT_YET
 
 
@@ -57,6 +58,11 @@ class ServerStatus:
         self.stalled_seconds = 0.0
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._now = now
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether waiting entries have been stuck for so long that new writes are refused."""
+        return self.stalled_seconds >= stalls.REFUSE_SECONDS
 
     @property
     def database(self) -> str:

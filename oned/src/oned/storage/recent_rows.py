@@ -47,8 +47,12 @@ class _CachedTable:
         """
         if len(rows) > _ROWS_PER_KEY_MAX:
             return
-        texts = [value for row in rows or [(key,)] for value in row if type(value) is str]
-        if sum(map(len, texts)) <= BODY_MAX:
+        size = 0
+        for row in rows or [(key,)]:
+            for value in row:
+                if type(value) is str:
+                    size += len(value)
+        if size <= BODY_MAX:
             if len(self.rows) >= ROWS_MAX:
                 del self.rows[next(iter(self.rows))]
             self.rows[key] = rows

@@ -16,6 +16,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import chain
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from msgspec import Struct
@@ -386,7 +387,7 @@ class Changes:
         is_client = caller is not SERVER and method.name != "one.zone.transferleader"
         if is_client and self.loses_writes():
             raise transient("Nothing was changed: the database file is gone, see 'onezone check'")
-        if is_client and self.services.database.status().is_stalled:
+        if is_client and self.services.database.is_stalled():
             raise transient(
                 "Cannot process request, the servers' disks do not answer: see 'onezone check'"
             )
@@ -509,7 +510,7 @@ class Changes:
         self._ids |= call.ids
         self._throttle.record(call.caller, decision.size)
         # Not a set: waiters wake in this order, which must be deterministic.
-        touched = {key: None for statement in call.changes for key in rows.written(statement)}
+        touched = dict.fromkeys(chain.from_iterable(map(rows.written, call.changes)))
         ended = self._pending.touch(touched, change)
         if call.membership is not membership.ALONE or call.replicates:
             if any(key in touched for key in _OF_FEDERATION):
@@ -522,7 +523,9 @@ def _checked_size(call: Call, facts: TrackedReader) -> int:
 
     Rows that a slave zone copies are exempt, because they have passed the master's limits.
     """
-    size = sum([characters(statement.parameters) for statement in call.changes])
+    size = 0
+    for statement in call.changes:
+        size += characters(statement.parameters)
     may_be_too_large = size > CHANGE_MAX and not call.replicates
     if may_be_too_large and size > (limit := change_limit(facts.sizes(), call.changes)):
         raise internal_error(

@@ -31,6 +31,10 @@ class ReplicatedDatabase(Protocol):
 
     def status(self) -> RaftStatus: ...
 
+    def is_stalled(self) -> bool:
+        """Return ``status().is_stalled``, without building the whole status for each write."""
+        ...
+
     def serves(self) -> bool:
         """Return True if this server is ready for calls. Cheaper than ``status().serving``."""
         ...

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Generic, TypeVar
 
@@ -203,7 +204,7 @@ class TransactionServices:
         """Create the ``Call`` context for a handler, at the current time.
 
         ``facts`` reads the tables. ``zone`` defaults to the current state. ``fresh`` supplies the
-        random digits from which the handler can make a secret; by default new ones are generated.
+        random digits from which the handler can make a secret; by default, it generates them.
         """
         zone = zone or self.zone.value
         sources = self.sources
@@ -218,5 +219,5 @@ class TransactionServices:
             member=zone.membership,
             is_time_sure=sources.is_sure,
             clock_offsets=sources.offsets,
-            fresh=fresh or sources.token(32),
+            fresh=fresh or partial(sources.token, 32),
         )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import cached_property
 
 ONEADMIN = 0
 """Id of the user and of the group that may do everything."""
@@ -11,7 +12,7 @@ USERS_GROUP = 1
 """Id of the group that new users get unless another one is asked for."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Caller:
     """An authenticated user.
 
@@ -52,7 +53,7 @@ class Caller:
         """The one group that the session is limited to, or -1."""
         return self.gid if self.restricted else -1
 
-    @property
+    @cached_property
     def is_admin(self) -> bool:
         """Whether the session has full administrator rights.
 

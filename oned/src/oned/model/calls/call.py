@@ -247,7 +247,9 @@ class Call:
 
         The server supplies them, because handlers must be deterministic.
         """
-        return self._fresh if isinstance(self._fresh, str) else self._fresh()
+        if not isinstance(self._fresh, str):
+            self._fresh = self._fresh()
+        return self._fresh
 
     @fresh.setter
     def fresh(self, digits: str) -> None:

@@ -53,7 +53,6 @@ class TemplateArgument:
         Raises:
             Failure: INTERNAL, with ``prefix`` before the message, if the text could not be parsed.
         """
-        try:
-            return self.read()
-        except TemplateError as error:
-            raise from_template(error, prefix=prefix) from None
+        if isinstance(self._found, TemplateError):
+            raise from_template(self._found, prefix=prefix) from None
+        return self._found.copy()

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 from typing import Generic, Literal, Protocol, TypeVar
 
 from oned.model.access.permissions import Right
@@ -187,7 +187,7 @@ class Resource(Generic[T]):
     authorship: Authorship[T] | None = None
     side_table: SideTable | None = None
 
-    @property
+    @cached_property
     def kind(self) -> Kind:
         return self.model.KIND
 

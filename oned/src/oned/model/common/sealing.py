@@ -39,7 +39,8 @@ def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
     a server may lead that decrypts only what the list names.
     """
     listed = call.config.encrypted_attributes.get(kind.setting_prefix, ())
-    omitted = [path for path in ALWAYS_ENCRYPTED.get(kind.setting_prefix, ()) if path not in listed]
+    always = ALWAYS_ENCRYPTED.get(kind.setting_prefix)
+    omitted = [path for path in always if path not in listed] if always else ()
     return (*listed, *omitted) if omitted and call.has(Level.SHARED_FAULTS) else listed
 
 
@@ -84,7 +85,7 @@ def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
     """
     call = draft.call
     paths = encrypted_paths(call, kind)
-    secrets = encryption.values(new, paths)
+    secrets = paths and encryption.values(new, paths)
     if not secrets:
         return
     zone_cipher = find_key(call)

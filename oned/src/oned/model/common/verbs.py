@@ -268,11 +268,12 @@ def register_update(
             new = Template.stored(target.template)
             new.merge(added)
         resource.schema.tidy(new, target.template)
-        _keep_restricted(call, resource.kind, new, target.template)
-        guards.keep(call, kept, target.oid, target.template, new, was_xml=given.was_xml)
+        if guarded := restricted(call, resource.kind):
+            _keep_restricted(guarded, new, target.template)
+        if kept:
+            guards.keep(call, kept, target.oid, target.template, new, was_xml=given.was_xml)
         resource.before_update(call, target, new)
-        path = _changed_restricted(call, resource, target.template, new)
-        if path:
+        if guarded and (path := _changed_restricted(call, resource, target.template, new)):
             wrong = "User Template includes a" if how == APPEND else "Tried to change"
             colon = "" if how == APPEND else ":"
             raise internal_error(
@@ -363,12 +364,12 @@ def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Templat
         )
 
 
-def _keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> None:
-    """Copy the attributes that the caller may not set from ``old`` to ``new``, if it omits them.
+def _keep_restricted(paths: tuple[str, ...], new: Template, old: Template) -> None:
+    """Copy the restricted attributes at ``paths`` from ``old`` to ``new``, if it omits them.
 
     Restricted items inside vectors are not copied.
     """
-    for name in restricted(call, kind):
+    for name in paths:
         if name not in new:
             for value in old.values(name):
                 new.add(name, value)
