@@ -20,9 +20,10 @@ from lab.processes import wait_until
 from oned.agent.protocol import Disk, Measure, Order, Origin, Token, Work
 from oned.config.cloud import TimeoutSettings
 from oned.controller.drivers.interface import Connection, TokenRejected, Unreachable
-from oned.controller.drivers.ssh import connection, launch
+from oned.controller.drivers.ssh import connection, launch, ping_budget
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.net.pki import ssh
+from oned.resources.zone.restores import original
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
@@ -164,6 +165,16 @@ async def test_longer_timeouts_let_a_slow_host_answer(keys: Path, host: Host) ->
         reports = leader.reports(hypervisor="qemu", datastores="/var/tmp", interval_seconds=60)
         report = await anext(reports)
     assert (report["domains"], report["problems"]) == ({}, [])
+
+
+async def test_a_restored_zone_sees_the_leader_of_a_host_that_gets_no_pings(
+    leader: Connection, driver: SshDriver, host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(ping_budget, "PER_SECOND", 0.001)
+    reports = leader.reports(hypervisor="qemu", datastores="/var/tmp", interval_seconds=600)
+    await anext(reports)
+    await asyncio.sleep(2 * connection.PING_SECONDS)
+    assert original.signs_of_host(host.name, await driver.run_script(host.name, original.SCRIPT))
 
 
 async def test_another_version_runs_beside_this_one_and_exits_when_its_leader_is_silent(

@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import gc
 import os
-import random
 import sys
 import tempfile
 from pathlib import Path
@@ -19,7 +18,6 @@ def measure() -> dict[str, Cost]:
     """Return the cost of each operation. Afterwards, this process has no real clock."""
     (stage := Stage()).take_over()
     gc.disable()
-    random.seed(0)
     from tests.costs import idle_pass, operations, zone  # noqa: PLC0415 (they bind the clock)
 
     with tempfile.TemporaryDirectory(prefix="oned-costs-") as folder:

@@ -23,7 +23,6 @@ T = TypeVar("T")
 
 THREAD_SECONDS = 0.0005
 """How long work in another thread takes: about one sync of a good disk."""
-_EPOCH = 1_800_000_000
 
 
 class _Selector(selectors.EpollSelector):
@@ -89,8 +88,10 @@ class Stage:
         Call this before importing ``oned``, which binds the clock's functions.
         """
         os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
+        # Certificates need about the real date, and periodic work the same phase in every run.
+        epoch = math.ceil(time.time() / 3600) * 3600
         time.monotonic = lambda: self.now
-        time.time = lambda: _EPOCH + self.now
+        time.time = lambda: epoch + self.now
         threading.Thread.start = lambda _self: None  # type: ignore[assignment,method-assign]
 
     def add_loop(self) -> Loop:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import random
 import re
 import sqlite3
 import xmlrpc.client
@@ -70,6 +71,7 @@ class Zone:
         self._first, *others = self._files.servers.values()
         self._hosts = 0
         (self._ssh_port,) = free_ports(1)
+        random.seed(0)  # only now, so that concurrent runs choose different ports
         self._replace_threads_and_processes()
         self._log = (directory / "oned.log").open("w")
         logs.setup(self._first.config.log.debug_level, self._log)

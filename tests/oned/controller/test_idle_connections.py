@@ -1,11 +1,7 @@
-"""What the kernel does for an idle host that gets no pings, over real SSH on loopback."""
+"""The kernel watches an idle host that gets no pings. This uses real SSH on loopback."""
 
 import asyncio
-import os
-import socket
-import subprocess
 import sys
-from contextlib import ExitStack
 
 import asyncssh
 import pytest
@@ -14,8 +10,6 @@ from benchmarks.fleet import sshd
 from lab.processes import free_ports
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.drivers.ssh import launch, ping_budget
-from oned.net import tcp
-from oned.resources.zone.restores import original
 
 pytestmark = pytest.mark.integration
 
@@ -65,36 +59,3 @@ async def test_a_dead_machine_is_noticed_as_soon_as_with_pings(tmp_path, monkeyp
         seconds_until_lost(tmp_path / "proxied", "127.53.0.3", "die", proxy),
     )
     assert max(dead, proxied) < 12 < hung
-
-
-def test_a_restored_zone_sees_a_leader_by_its_keepalives_alone(tmp_path):
-    """The leaders at 127.0.0.2 and 127.0.0.3 send no data, and only the first has keepalives."""
-    (version := tmp_path / ".oned/agents/version").mkdir(parents=True)
-    with ExitStack() as stack:
-        server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-        address = server.getsockname()
-        for source in "127.0.0.2", "127.0.0.3":
-            leader = stack.enter_context(socket.create_connection(address, 5, (source, 0)))
-            stack.enter_context(server.accept()[0])
-            assert source != "127.0.0.2" or tcp.keep_alive(leader, 8)
-            variables = {"SSH_CONNECTION": " ".join(map(str, (*leader.getsockname(), *address)))}
-            command = [sys.executable, "-ES", "-c", "input()"]
-            stack.enter_context(
-                subprocess.Popen(
-                    command,
-                    cwd=version,
-                    env=variables,
-                    stdin=subprocess.PIPE,
-                    stderr=subprocess.DEVNULL,
-                )
-            )
-        home = os.environ | {"HOME": str(tmp_path)}
-        done = subprocess.run(
-            ["sh", "-s"],
-            input=original.SCRIPT,
-            env=home,
-            text=True,
-            capture_output=True,
-            check=True,
-        )
-    assert done.stdout == "leader 127.0.0.2\nend\n"

@@ -252,6 +252,6 @@ def test_leaders_of_two_releases_finish_each_others_orders(lab, source_of, tmp_p
         zone.wait_until_migrated()
         cloud = connect(zone, lab)
         cloud.call("vm.action", "resume", vms[0])
-        cloud.wait_for_boot(vms[0])
+        cloud.wait_for_boot(vms[0], 2)
         cloud.clear()
         assert [len(lab.runs(f"one-{vm}")) for vm in vms] == [2, 1, 1]

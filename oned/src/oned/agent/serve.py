@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import signal
 import sys
 import traceback
 from collections.abc import Callable
@@ -63,6 +64,10 @@ class Server:
                 task.cancel()
             # Each order ends by its own timeout at the latest.
             await asyncio.gather(*self._orders.values())
+
+    def ask_for_ping(self) -> None:
+        """Have the leader send something, so that a restored zone can see whether it is alive."""
+        self._send({"id": 0, "wants_ping": True})
 
     async def _read(self) -> Any:
         """Return the next request, or None if the leader has disconnected or timed out."""
@@ -162,7 +167,9 @@ async def main() -> None:
     requests = asyncio.StreamReader(wire.REQUEST_BYTES_MAX)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(requests), sys.stdin)
     replies, _ = await loop.connect_write_pipe(asyncio.Protocol, sys.stdout)
-    await Server(requests, replies).serve()
+    server = Server(requests, replies)
+    loop.add_signal_handler(signal.SIGWINCH, server.ask_for_ping)
+    await server.serve()
 
 
 if __name__ == "__main__":

@@ -10,6 +10,8 @@ A request has an ``id``, the name of its ``call`` and that call's arguments. Eac
     cancel                                              none: ends call ``id``, unless it is a run
     ping                                                an empty reply
 
+A reply with ``wants_ping`` answers no request: the agent asks its leader for a sign of life.
+
 A report leaves out the inventory, its largest part, if that is the same as in the one before it.
 
 Both ends are always of the same version, so unlike ``protocol`` this may change freely.
@@ -63,6 +65,7 @@ class Reply(TypedDict, total=False):
     fenced: str
     successor: Successor
     error: str
+    wants_ping: bool
 
 
 def encode(message: Mapping[str, object]) -> bytes:

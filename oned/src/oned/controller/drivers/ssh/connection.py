@@ -295,6 +295,8 @@ class AgentConnection:
         if "fenced" in reply:
             message = f"{self._host}: {reply['fenced']}"
             self._fail(lambda: TokenRejected(message, successor=reply.get("successor")))
+        elif "wants_ping" in reply:
+            self._send(id=0, call="ping")
         elif call := self._calls.get(reply.get("id", 0)):
             if (report := reply.get("report")) and (
                 inventory := report.get("inventory", call.inventory)

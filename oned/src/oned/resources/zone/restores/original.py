@@ -22,26 +22,30 @@ _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
 _DATASTORES = rows.loose("datastore_pool", "SELECT body FROM datastore_pool ORDER BY oid")
 
 # An agent is a `python3 -ES` in its version's directory. It outlives its leader by a minute, or by
-# the rest of its orders. But a leader's machine sends a ping or a TCP keepalive every three
-# seconds, which the kernel counts. If ss cannot tell, the agent counts as connected.
+# the rest of its orders. But a leader pings every three seconds, or else when SIGWINCH has made the
+# agent ask for it, so the kernel knows whether it is there. If ss cannot tell, the agent counts as
+# connected. The agents of earlier releases ignore that signal.
 SCRIPT = r"""
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 agents=$(readlink -f ~/.oned/agents) || agents=none
-leaders() {
+connected() {
     for process in $(find /proc/[0-9]*/cwd -maxdepth 0 -lname "$agents/*" -printf '%h\n'); do
         grep -qzx -- -ES "$process/cmdline" || continue
         grep -qF oned.agent.streams "$process/cmdline" && continue
         set -- $(tr '\0' '\n' <"$process/environ" | sed -n 's/^SSH_CONNECTION=//p')
         [ $# = 4 ] || continue
         socket=$(ss -Htni state established "dst [$1]:$2 and sport = :$4") || socket=unknown
-        received=$(echo "$socket" | sed -n 's/.* segs_in:\([0-9]*\).*/\1/p')
-        [ -n "$socket" ] && echo "$1 $2 ${received:-unknown-$round}"
+        silent_ms=$(echo "$socket" | sed -n 's/.* lastrcv:\([0-9]*\).*/\1/p')
+        [ -n "$socket" ] && echo "${process#/proc/} ${silent_ms:-0} $1"
     done
 }
-before=$(round=1; leaders)
-if [ -n "$before" ]; then
-    sleep 7
-    (round=2; leaders) | grep -vxF "$before" | sed 's/ .*//; s/^/leader /'
+if [ -n "$(connected)" ]; then
+    sleep 1
+    connected | while read -r pid _; do kill -s WINCH "$pid"; done
+    sleep 6
+    connected | while read -r _ silent_ms address; do
+        [ "$silent_ms" -lt 7000 ] && echo "leader $address"
+    done
 fi
 echo end
 """
