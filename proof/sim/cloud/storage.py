@@ -41,6 +41,13 @@ def _has(content: Content | None, write: int | None = None) -> bool:
     return isinstance(content, DiskImage) and content.complete and write in (None, *content.writes)
 
 
+def _is_rewritten(tables: Tables, vm: Vm, disk: Mapping[str, str]) -> bool:
+    """RBD reverts and restores in place. The disk must be whole again when the operation ends."""
+    return "RBD_NAME" in disk and (
+        vm.state == "DISK_SNAPSHOT_REVERT_POWEROFF" or tables.step_of(vm).kind in _IN_PLACE
+    )
+
+
 def _is_incoming(host: Hypervisor, path: str) -> bool:
     """QEMU writes a mirror under its final name. It must be complete once the VM is adopted."""
     return any(name.startswith(".incoming-") for name in host.files.names(dirname(path)))
@@ -93,7 +100,15 @@ class Storage:
                     yield "no file is without its image", path
         yield from self._foreign_directories()
         yield from self._stored_directories(tables)
+        rewritten = {
+            disk["RBD_NAME"]
+            for vm in tables.live_vms
+            for disk in vm.disks
+            if _is_rewritten(tables, vm, disk)
+        }
         for oid, image in tables.images.items():
+            if image.findtext("SOURCE") in rewritten:
+                continue
             if image_state(image) in ("READY", "USED", "USED_PERS", "CLONE") and not is_backup(
                 image
             ):
@@ -158,10 +173,7 @@ class Storage:
             is_optional = vm.state in ("EPILOG", "EPILOG_FAILURE", "DONE") or (
                 disk.get("ATTACH") == "YES" and tables.step_of(vm).name in ("create", "delete")
             )
-            # An RBD rollback is not atomic, but ends before the VM can boot.
-            is_optional |= "RBD_NAME" in disk and vm.state == "DISK_SNAPSHOT_REVERT_POWEROFF"
-            # RBD rolls back in place. The disk must be whole again when the operation ends.
-            is_optional |= "RBD_NAME" in disk and tables.step_of(vm).kind in _IN_PLACE
+            is_optional |= _is_rewritten(tables, vm, disk)
             copies = self._copies(tables, vm, disk)
             if vm.host and not (is_optional or is_unprepared or any(map(_has, copies))):
                 yield "no VM is without its disks", f"{vm} lacks disk {disk['DISK_ID']}"

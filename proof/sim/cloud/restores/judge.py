@@ -136,10 +136,10 @@ class RestoreJudge(Judge):
 
     @override
     def unfinished(self) -> Findings:
-        """Yield what is still to happen. The orders of a locked VM may wait for ever."""
+        """Yield what is still to happen. The orders of a locked or listed VM wait for a person."""
         for key, (host, order) in self.tables.orders.items():
             vm = self.tables.vm_of(key)
-            if vm is None or not vm.is_locked:
+            if vm is None or not (vm.is_locked or self._is_listed(vm)):
                 yield "every order finishes", f"{order['work']['action']} of {key} on {host}"
         for row in self.tables.hosts.values():
             if row.findtext("STATE") != "2":
@@ -149,6 +149,13 @@ class RestoreJudge(Judge):
             is_wrong = vm.state == "UNKNOWN" or (vm.state == "RUNNING" and vm.name not in running)
             if is_wrong and not vm.is_locked:
                 yield "monitoring finds the true state", str(vm)
+
+    def _is_listed(self, vm: Vm) -> bool:
+        """Whether a VM has a difference, as one does that only a returning host has revealed."""
+        stored = "SELECT 1 FROM system_attributes WHERE name = ?"
+        return bool(
+            self._world.rules.ledger.reference.rows(stored, (f"RESTORE_DIFFERENCE_{vm.oid}",))
+        )
 
     @override
     def outcomes(self) -> Findings:
