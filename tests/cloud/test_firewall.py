@@ -60,6 +60,7 @@ def test_rules_survive_a_failover_and_a_reboot(cloud: Cloud, zone: Servers) -> N
     assert "tcp dport 81" in loaded()
 
     host.run("sysctl", "net.bridge.bridge-nf-call-iptables=0", user="root")
+    settle(lambda: "need br_netfilter" not in guest.call("firewall") and "no error is shown", 45)
     cloud.call("secgroup.update", 100, _RULE.format(82), 0)
     wait_for("need br_netfilter")
     assert f"ERROR : {guest.vm}" in run("onesecgroup show web")

@@ -319,10 +319,15 @@ def test_a_rule_set_is_sent_again_only_if_the_report_does_not_name_it(leader, mo
     monkeypatch.setattr(enforcement, "build", build)
     monkeypatch.setattr(dummy.DummyConnection, "ask", ask)
     leader.add_hosts()
-    leader.loop.create_task(Firewalls(leader, leader.links, leader.tasks).load())
+    firewalls = Firewalls(leader, leader.links, leader.tasks)
+    leader.loop.create_task(firewalls.load())
     leader.wait(5)
     (serial,) = sent
     assert sent_in_a_minute(ruleset=serial) == 0
+    for report in REPORT | {"ruleset": serial}, REPORT:
+        leader.loop.call_soon(firewalls.follow_report, 0, report)
+        leader.wait(1)
+    assert sent == [serial]
     assert sent_in_a_minute(ruleset=serial + 1) == sent_in_a_minute() == 2
 
 

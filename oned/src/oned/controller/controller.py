@@ -131,7 +131,9 @@ class _Leadership:
         self._rescheduler = Rescheduler(changes, self._offers)
         self._planner = planner.Planner(changes, self._offers, tasks)
         self.host_fencer = HostFencer(changes, self._offers, tasks, host_probe)
-        self._monitor = Monitor(changes, links, tasks, self.host_fencer)
+        self._firewalls = firewalls.Firewalls(changes, links, tasks)
+        reported = self._firewalls.follow_report
+        self._monitor = Monitor(changes, links, tasks, self.host_fencer, reported)
         self.checker = checker.Checker(
             changes, links, tasks, self._monitor, is_automatic=checks_hosts
         )
@@ -148,7 +150,6 @@ class _Leadership:
         self._hooks = HookRunner(changes, tasks, execute)
         self._markets = markets.Markets(changes, links, tasks)
         self.links = links
-        self._firewalls = firewalls.Firewalls(changes, links, tasks)
         self._locks = GroupLocks(changes, links, tasks)
         self._records = RecordWriter(changes, links, tasks, due_records)
         self.sender = Sender(

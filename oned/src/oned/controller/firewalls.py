@@ -14,6 +14,9 @@ from functools import partial
 from itertools import count
 from weakref import WeakValueDictionary
 
+import structlog
+
+from oned.agent.protocol import Report
 from oned.agent.protocol.rulesets import CHECK_SECONDS, Enforce
 from oned.controller.batcher import Batcher
 from oned.controller.drivers.interface import Connection, Unreachable
@@ -51,6 +54,8 @@ GROUPS_PER_ENTRY = 256
 _GROUPS = SecurityGroup.KIND.table
 _NETWORKS = Network.KIND.table
 TABLES = frozenset({PORTS.name, GENERATIONS.name, _GROUPS, _NETWORKS})
+
+_log = structlog.get_logger()
 
 
 @dataclass(slots=True)
@@ -127,6 +132,13 @@ class Firewalls:
             if firewall.compiler and key in firewall.compiler.used:
                 self._outdate(host_id)
 
+    def follow_report(self, host_id: int, report: Report) -> None:
+        """Send a host its rule set again at once, if it reports that it keeps none loaded."""
+        firewall = self._hosts.get(host_id)
+        if firewall and firewall.sent_over and not firewall.error and "ruleset" not in report:
+            firewall.sent_over = None
+            firewall.changed.set()
+
     async def precede_order(self, host_id: int, connection: Connection, *, again: bool) -> None:
         """Send a host its current rule set, if it has one.
 
@@ -175,7 +187,10 @@ class Firewalls:
                 async with asyncio.timeout(ANSWER_SECONDS):
                     result = await connection.ask(query)
                 outcome = result["outcome"]
-                firewall.error = "" if outcome == "done" else result.get("message") or outcome
+                error = "" if outcome == "done" else result.get("message") or outcome
+                if error and not firewall.error:
+                    _log.warning("a host cannot load its firewall rules", host=host_id, error=error)
+                firewall.error = error
                 firewall.sent_over = connection
             return wanted
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
@@ -70,11 +71,17 @@ class _Watched:
 
 
 class Monitor:
-    """Monitors hosts and datastores during one term."""
+    """Monitors hosts and datastores during one term. ``reported`` gets each host's reports."""
 
     def __init__(
-        self, changes: Changes, links: Links, tasks: Tasks, host_fencer: HostFencer
+        self,
+        changes: Changes,
+        links: Links,
+        tasks: Tasks,
+        host_fencer: HostFencer,
+        reported: Callable[[int, Report], None] = lambda _oid, _report: None,
     ) -> None:
+        self._reported = reported
         self._host_fencer = host_fencer
         self._changes = changes
         self._links = links
@@ -225,6 +232,7 @@ class Monitor:
                 is_new = facts != stored
                 stored = facts
                 self._tasks.cancel(("lost", host.oid))
+                self._reported(host.oid, report)
                 await self._notice_reboot(host.oid, report)
                 self._reports[host.oid] = self._changes.services.now(), report
                 current = self._watched[host.oid].host
