@@ -18,7 +18,7 @@ from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table
 from lab import history
 
-TURNS, VMS = 9, 64
+TURNS, VMS = 7, 192
 """Each turn starts so many VMs."""
 SETTLE_SECONDS = 4.0
 """A turn includes this time, in which the hosts report their new VMs and the leader compares."""

@@ -17,7 +17,7 @@ from oned.controller.tasks import Tasks
 from oned.errors import Busy
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import DUMMY, SSH, Target
-from oned.resources.hosts import inventory, reports
+from oned.resources.hosts import findings, inventory, reports
 from oned.resources.hosts.model import Host
 from oned.resources.reactions.fencing import phases
 from oned.resources.secgroups import enforcement
@@ -151,9 +151,14 @@ def test_a_report_is_decided_again_only_if_a_row_that_it_rests_on_has_changed(le
     leader.loop.call_soon(watcher.follow_host, 7, Host.load(leader.known, 7))
     assert recorded_in_an_interval(leader) == [7]
     assert Host.load(leader.known, 7).template.get("ARCH") == "x86_64"
-    for table in reports.SOURCES:
-        leader.versions[table] += 1
-        assert len(recorded_in_an_interval(leader)) == HOSTS
+    leader.versions.update(reports.SOURCES)
+    assert recorded_in_an_interval(leader) == []
+    leader.known.decide(findings.record, 8, findings.Findings(lines=("no nft",)), [])
+    leader.versions[findings.FINDINGS.name] += 1
+    assert recorded_in_an_interval(leader) == [8]
+    leader.known(ONEADMIN, "one.cluster.update", 0, TemplateArgument.parse("RESERVED_CPU=1"), 0)
+    leader.versions["cluster_pool"] += 1
+    assert len(recorded_in_an_interval(leader)) == HOSTS
     leader.services.level += 1
     assert len(recorded_in_an_interval(leader)) == HOSTS
 

@@ -64,10 +64,17 @@ _RESAMPLED_MAX = 100
 
 @dataclass(slots=True)
 class _Watched:
-    """One version of a host's row. ``shown`` is the last report's content that it reflects."""
+    """One version of a host's row.
+
+    Attributes:
+        shown: the last report's content that it reflects, with the other rows that went into that.
+        sources: those rows, as of the ``version`` of their tables.
+    """
 
     host: Host
     shown: object = None
+    sources: object = None
+    version: object = None
 
 
 class Monitor:
@@ -248,12 +255,15 @@ class Monitor:
     async def _record(self, watched: _Watched, report: Report) -> None:
         """Write a host's report to the database.
 
-        This is skipped if the report's relevant content, the host's row and the tables that the
+        This is skipped if the report's relevant content, the host's row and the other rows that the
         result depends on are all unchanged since the last write.
         """
         services = self._changes.services
-        version = services.database.table_version(*reports.SOURCES)
-        facts = reports.essence(watched.host, report), services.level, version
+        version = services.database.table_version(*reports.SOURCES), services.level
+        if version != watched.version:
+            watched.sources = self._changes.read(reports.source_rows, watched.host), services.level
+            watched.version = version
+        facts = reports.essence(watched.host, report), watched.sources
         if facts != watched.shown:
             await self._changes.decide(reports.record, watched.host.oid, report)
             watched.shown = facts  # If the row has changed meanwhile, it has a new ``_Watched``.

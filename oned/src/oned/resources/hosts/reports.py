@@ -14,6 +14,7 @@ from oned.model.pools.objects import MODELS
 from oned.model.pools.paths import BodyPath
 from oned.model.samples import HostSample, NodeSample
 from oned.model.tables import rows
+from oned.model.tables.entry import Row
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import fences, findings
 from oned.resources.hosts.inventory import NODES_MAX
@@ -37,6 +38,16 @@ _DATASTORES = rows.loose(
 
 SOURCES = (Cluster.KIND.table, findings.FINDINGS.name, fences.FENCES.name)
 """The tables that ``record`` reads, besides the host's row."""
+
+
+def source_rows(call: Call, host: Host) -> list[Row | None]:
+    """Return the rows of ``SOURCES`` that ``record`` reads for a host."""
+    keys = (
+        (Cluster.KIND.rows, host.cluster_id),
+        (findings.FINDINGS, host.oid),
+        (fences.FENCES, host.oid),
+    )
+    return [table.read(call.reader, (key,)) for table, key in keys if call.has(table.level)]
 
 
 def essence(host: Host, report: Report) -> tuple[object, ...]:

@@ -34,6 +34,8 @@ Pings are counted rather than seconds, so that a leader that was paused does not
 """
 PING_TICK_SECONDS = 0.05
 """The pings of all connections fall on multiples of this, so that they share their wake-ups."""
+REST_TICK_SECONDS = 0.5
+"""The same for the pings that the budget has delayed."""
 QUIET_SECONDS = 0.6
 """A ping that is unanswered for this long is a reason to check the route to the host."""
 UNSENT_BYTES_MAX = 2 * wire.REQUEST_BYTES_MAX
@@ -243,7 +245,7 @@ class AgentConnection:
         if seconds > 0 and not self._unanswered and len(self._calls) == self._subscriptions > 0:
             self._has_sent.clear()
             with suppress(TimeoutError):
-                async with asyncio.timeout(_until_tick(seconds)):
+                async with asyncio.timeout(_until_tick(seconds, REST_TICK_SECONDS)):
                     await self._has_sent.wait()
                     await _until_next_ping()
 
@@ -339,12 +341,12 @@ class AgentConnection:
 
 async def _until_next_ping() -> None:
     """Sleep for about ``PING_SECONDS``, until a multiple of ``PING_TICK_SECONDS``."""
-    await asyncio.sleep(_until_tick(PING_SECONDS))
+    await asyncio.sleep(_until_tick(PING_SECONDS, PING_TICK_SECONDS))
 
 
-def _until_tick(seconds: float) -> float:
-    """Shorten a delay so that it ends at a multiple of ``PING_TICK_SECONDS``."""
-    return seconds - (asyncio.get_running_loop().time() + seconds) % PING_TICK_SECONDS
+def _until_tick(seconds: float, tick: float) -> float:
+    """Shorten a delay so that it ends at a multiple of ``tick``."""
+    return seconds - (asyncio.get_running_loop().time() + seconds) % tick
 
 
 async def last_line(output: asyncssh.SSHReader[bytes]) -> str:
