@@ -11,7 +11,7 @@ import threading
 from collections import OrderedDict
 from typing import Any
 
-BYTES_MAX = 24 << 20
+BYTES_MAX = 40 << 20
 
 _SHARE_MAX = 16
 """No entry takes more than this part of the cache."""
