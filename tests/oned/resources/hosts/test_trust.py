@@ -25,7 +25,7 @@ def key(seed):
 
 
 class Zone(Known):
-    def __init__(self, folder, level=Level.HOST_KEYS):
+    def __init__(self, folder, level=Level.MAINTENANCE):
         super().__init__(level)
         self.folder = folder
         self.filed = []
@@ -114,7 +114,7 @@ def test_a_zone_at_level_7_introduces_hosts_but_stores_no_key(tmp_path):
     with closing(Zone(tmp_path, Level.SHARED_FAULTS)) as old:
         assert "<CAN_STORE>0<" in old(ONEADMIN, "one.host.scan", "new")
         assert "<FAILURE>" not in old(ONEADMIN, "one.host.introduce", "new")
-    assert all_methods().get("one.host.trust").level == Level.HOST_KEYS
+    assert all_methods().get("one.host.trust").level == Level.MAINTENANCE
 
 
 def test_old_and_new_machines_get_each_others_keys_and_keep_other_lines(zone):

@@ -35,8 +35,8 @@ class Level(IntEnum):
     """A kept leader, a confirmed clock, forgotten guests, revocations, guests' machine types."""
     SHARED_FAULTS = 7
     """Backups' failures and deadlines, leaps of clocks, VM records, orders' data, and reverts."""
-    HOST_KEYS = 8
-    """The SSH host keys that the zone trusts."""
+    MAINTENANCE = 8
+    """Trusted SSH host keys, the maintenance of hosts, and moves between kinds of datastores."""
 
 
 FIRST = min(Level).value

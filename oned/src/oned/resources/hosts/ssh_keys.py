@@ -35,7 +35,7 @@ class HostKey(NamedTuple):
     body: str
 
 
-HOST_KEYS = Table("host_keys", HostKey, level=Level.HOST_KEYS, shared=False)
+HOST_KEYS = Table("host_keys", HostKey, level=Level.MAINTENANCE, shared=False)
 
 
 def read_all(reader: Reader) -> dict[str, str]:
