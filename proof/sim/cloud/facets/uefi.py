@@ -7,6 +7,9 @@ from proof.sim.cloud.system import SimSystem
 
 
 class _Uefi:
+    async def for_libvirt(self, xml: str) -> str:
+        return xml
+
     async def variables_template(self, xml: str) -> str:  # noqa: ARG002
         return ""
 

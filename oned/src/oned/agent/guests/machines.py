@@ -15,6 +15,7 @@ from oned.agent import network, storage
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.pci import PCI
+from oned.agent.facets.uefi import UEFI
 from oned.agent.guests import context, halts, tpm
 from oned.agent.guests.watch import DomainWatch
 from oned.agent.protocol import (
@@ -88,7 +89,8 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
         await disks.delete(attempt, checkpoint)
     await vm_files.provide(attempt, machine)
     await tpm.provide_state(attempt, work)
-    await vm_files.provide_uefi_variables(attempt, work["xml"], work.get("uefi_variables"))
+    xml = await system.facet(UEFI).for_libvirt(work["xml"])
+    await vm_files.provide_uefi_variables(attempt, xml, work.get("uefi_variables"))
     await network.before(attempt, nics)
     result = Result(outcome="done")
     if work["context_disk"]:
@@ -98,7 +100,7 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
         async with tpm.started(attempt, machine):
             await note_issued(attempt)
             await system.start_domain(
-                work["xml"],
+                xml,
                 attempt.lock,
                 validate=work.get("validate", False),
                 paused=work.get("is_paused", False),

@@ -14,6 +14,7 @@ from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
 from oned.agent.facets.uefi import Uefi
+from oned.agent.findings import setup
 from oned.agent.linux import libvirt
 
 _DESCRIPTORS = ("usr/share/qemu/firmware", "etc/qemu/firmware")
@@ -24,6 +25,9 @@ _DECISIVE = ("name", "memory", "os", "features", "pm")
 """The elements of a domain on which the choice of firmware depends."""
 _FAMILIES = {"pc": "pc-i440fx-", "q35": "pc-q35-", "virt": "virt-"}
 """How the names of their machine types begin."""
+_FEATURES_LIBVIRT = (7, 2)
+"""Older versions reject or skip ``<firmware>``, and then prefer a firmware with Secure Boot."""
+_KEYS = "os/firmware/feature[@name='enrolled-keys'][@enabled='yes']"
 
 
 class Firmware(NamedTuple):
@@ -44,12 +48,21 @@ class Firmware(NamedTuple):
 
 
 class _Uefi:
+    async def for_libvirt(self, xml: str) -> str:
+        """Return a domain's XML, with its firmware chosen if this host's libvirt is too old to."""
+        if "<firmware>" not in xml:
+            return xml
+        version = setup.libvirt_version(await libvirt.query("version", "--daemon"))
+        return with_firmware(xml) if () < version < _FEATURES_LIBVIRT else xml
+
     async def variables_template(self, xml: str) -> str:
         """Return the path of the template for a domain's UEFI variables, or "" if unknown."""
         domain = ET.fromstring(xml)  # noqa: S314
+        if (variables := domain.find("os/nvram[@template]")) is not None:
+            return variables.attrib["template"]
         if loader := domain.findtext("os/loader", "").strip():
             return template_of(loader, has_keys=None)
-        keys = domain.find("os/firmware/feature[@name='enrolled-keys'][@enabled='yes']")
+        keys = domain.find(_KEYS)
         try:
             return template_of(await _chosen_loader(domain), has_keys=keys is not None)
         except Failed:  # The start fails too, and says why.
@@ -88,6 +101,41 @@ def described(root: str = "/") -> Iterator[Firmware]:
                     (files.get("device", "flash"), files.get("mode", "split")) == ("flash", "split")
                     and ("enrolled-keys" in features or "secure-boot" not in features),
                 )
+
+
+def with_firmware(xml: str, root: str = "/") -> str:
+    """Return a domain's XML with the paths of the first firmware that fits its ``<firmware>``.
+
+    A loader or template that the XML names is kept. Raises ``Failed`` if no firmware fits.
+    """
+    domain = ET.fromstring(xml)  # noqa: S314
+    paths = ("os", "os/type", "os/firmware", "os/loader", "os/nvram")
+    nodes = [node for node in map(domain.find, paths) if node is not None]
+    if len(nodes) < len(paths):  # RAW has described the firmware.
+        return xml
+    system, platform, wanted, loader, variables = nodes
+    if not loader.text:
+        firmware = _first_fitting(platform, root, has_keys=domain.find(_KEYS) is not None)
+        loader.text = firmware.loader
+        variables.attrib.setdefault("template", firmware.template)
+    loader.attrib.update(readonly="yes", type="pflash")
+    system.remove(wanted)
+    system.attrib.pop("firmware", None)
+    return ET.tostring(domain, encoding="unicode")
+
+
+def _first_fitting(platform: ET.Element, root: str, *, has_keys: bool) -> Firmware:
+    """Return the preferred firmware for a domain's ``<type>``. Raise ``Failed`` if none fits."""
+    architecture = platform.get("arch") or os.uname().machine
+    family = next((name for name in ("q35", "virt") if name in platform.get("machine", "")), "pc")
+    for firmware in described(root):
+        is_for_machine = architecture in firmware.architectures and family in firmware.families
+        if is_for_machine and firmware.is_selectable and firmware.has_keys == has_keys:
+            return firmware
+    raise Failed(
+        f"The host has no UEFI firmware {'with' if has_keys else 'without'} Secure Boot for"
+        f" {architecture} and the machine type {family}. See: onehost check"
+    )
 
 
 def _families(pattern: str) -> list[str]:

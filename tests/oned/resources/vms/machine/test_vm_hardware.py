@@ -25,7 +25,12 @@ def raw(xml: str) -> str:
 
 
 BUILT = {
-    "OS=[FIRMWARE=uefi]": {"os/@firmware": "efi", "os//@enabled": "no no", "//@machine": "q35"},
+    "OS=[FIRMWARE=uefi]": {
+        "os/@firmware": "efi",
+        "os//@enabled": "no no",
+        "os[loader]/nvram/text()": "/var/lib/one/datastores/0/0/nvram",
+        "//@machine": "q35",
+    },
     "OS=[FIRMWARE=UEFI, FIRMWARE_SECURE=true]": {
         "os//@enabled | //@secure": "yes yes yes",
         "//smm/@state": "on",

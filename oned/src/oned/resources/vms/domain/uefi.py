@@ -56,6 +56,7 @@ def _add_loader(domain: Domain) -> None:
         # Without enrolled keys, a firmware with Secure Boot starts anything.
         for name in ("enrolled-keys", "secure-boot"):
             add(wanted, "feature", name=name, enabled=enabled)
+        add(system, "loader")  # Without it, libvirt up to 8.4 ignores <nvram>.
     else:
         add(system, "loader", hardware.firmware(vm), readonly="yes", type="pflash")
     if hardware.needs_smm(vm):
