@@ -32,14 +32,15 @@ def build(release: int) -> None:
         guests.build(_TREE_SOURCE, *releases.build_arguments(release, _TREE_PACKAGES))
 
 
-def _tree(release: int) -> Path:
+def tree(release: int) -> Path:
+    """Return the root of a release's files, or raise ``NotBuilt``."""
     if release == releases.MACHINE:
         return Path("/")
-    tree = guests.folder(_TREE_SOURCE, *releases.build_arguments(release, _TREE_PACKAGES))
-    if not tree.exists():
+    root = guests.folder(_TREE_SOURCE, *releases.build_arguments(release, _TREE_PACKAGES))
+    if not root.exists():
         command = f"python -m lab.hostlab --debian {release} prepare"
         raise NotBuilt(f"hosts with Debian {release} are not built: {command}")
-    return tree
+    return root
 
 
 class Host:
@@ -117,9 +118,9 @@ class Host:
         if not self._disk.exists():
             new = self._disk.with_suffix(".new")
             key = self._lab.ssh_directory / "id_ed25519"
-            run(SOURCE / "host/install", new, self.name, key, _tree(self.debian))
+            run(SOURCE / "host/install", new, self.name, key, tree(self.debian))
             if self.name == older_cpu.HOST:
-                older_cpu.install(_tree(self.debian), new)
+                older_cpu.install(tree(self.debian), new)
             new.rename(self._disk)
 
     def heal(self) -> None:
@@ -151,7 +152,7 @@ class Host:
     def _power_on(self) -> None:
         boot = (SOURCE / "host/boot", self._disk, self.name, f"{self.address}/24")
         device = "kvm" if self._lab.settings.kvm else ""
-        processes.start(self._pid_file, *boot, _cgroup(self._pid_file), _tree(self.debian), device)
+        processes.start(self._pid_file, *boot, _cgroup(self._pid_file), tree(self.debian), device)
 
     def _answers(self) -> bool:
         if not self.has_power():

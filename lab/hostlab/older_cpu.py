@@ -14,7 +14,7 @@ from lab.hostlab.processes import LabError
 HOST = "node2"
 
 _CPUID_1_ECX = re.compile(
-    re.escape(struct.pack("<4I", 1, 0, 0, 1)) + rb"\x0b\x32..\0{4}", re.DOTALL
+    re.escape(struct.pack("<4I", 1, 0, 0, 1)) + rb"\x0b[\x22\x32]..\0{4}", re.DOTALL
 )
 """The end of ``feature_word_info[FEAT_1_ECX]``: leaf and register, then the emulated features."""
 

@@ -13,6 +13,7 @@ from contextlib import ExitStack, suppress
 from copy import deepcopy
 from pathlib import Path
 
+from lab.hostlab import hosts
 from lab.hostlab.stations import Station, arrives
 from oned.agent.facets.packet_filter import PacketFilter
 from oned.agent.linux import packet_filter, switch_filter
@@ -129,6 +130,18 @@ class Lan:
         ruleset = Ruleset(ports=self.ports, groups=groups, networks=networks)
         zones = {"br0": 1, "br1": 2}
         self.host.call(lambda: asyncio.run(self.filter().load(deepcopy(ruleset), zones, None)))
+
+
+class OldLan(Lan):
+    """The host has Debian 11's nftables, the oldest that is supported."""
+
+    def create(self) -> None:
+        super().create()
+        self.host.run("tee", "/run/nft", stdin=f'#!/bin/sh\nexec chroot {hosts.tree(11)} nft "$@"')
+        self.host.run("chmod", "+x", "/run/nft")
+        self.host.run("mount", "--bind", "/run/nft", "/usr/sbin/nft")
+        self.host.run("mount", "--rbind", "/proc", f"{hosts.tree(11)}/proc")
+        assert "v0.9.8" in self.host.run("nft", "--version")
 
 
 class Vlan(Lan):

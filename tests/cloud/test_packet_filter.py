@@ -24,6 +24,7 @@ from tests.cloud.filtered_lans import (
     STOLEN,
     TWIN,
     Lan,
+    OldLan,
     Switch,
     Vlan,
     check,
@@ -39,7 +40,7 @@ pytestmark = [
     pytest.mark.skipif(bool(packages.unsupported()), reason="needs what the host lab needs"),
 ]
 
-KINDS = {"bridge": Lan, "switch": Switch}
+KINDS = {"bridge": Lan, "old": OldLan, "switch": Switch}
 if Path("/sys/module/8021q").exists():  # Otherwise test_full_networks runs it.
     KINDS["vlan"] = Vlan
 V4, V6 = "192.0.2.", "fd00::"

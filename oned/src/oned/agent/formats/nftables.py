@@ -6,6 +6,8 @@ replies. Without br_netfilter, replies are lost but nothing is opened.
 
 Packets in a connection's original direction always go through the rules. A change therefore cuts
 exactly the connections that it no longer allows.
+
+The script must load with nftables 0.9.8.
 """
 
 from __future__ import annotations
@@ -36,6 +38,7 @@ _PROTOCOLS = {
     "IPSEC": ((4, 6), 50, ""),
 }
 _ND_TARGET = "@th,64,128"
+"""The address in a neighbour advertisement. Before 1.0.3, nft cannot concatenate a raw payload."""
 _NEIGHBOURS = "nd-neighbor-solicit, nd-neighbor-advert"
 _REPORTS = "mld-listener-report, mld2-listener-report"
 
@@ -43,6 +46,10 @@ _BRIDGE_CHAINS = f"""
 chain check_mac {{
     iifname . ether saddr != @macs drop
     ether type arp iifname . arp saddr ether != @macs drop
+}}
+chain check_target {{
+    iifname vmap @nd_targets
+    drop
 }}
 chain check_ip {{
     ether type ip iifname . ip saddr @ipv4 return
@@ -52,7 +59,7 @@ chain check_ip {{
     ether type 0x8035 return comment "RARP, with which QEMU announces a migrated guest"
     ether type != ip6 drop
     icmpv6 type {{ nd-router-advert, nd-redirect }} drop
-    icmpv6 type nd-neighbor-advert iifname . {_ND_TARGET} != @nd_targets drop
+    icmpv6 type nd-neighbor-advert jump check_target
     iifname . ip6 saddr @ipv6 return
     ip6 saddr :: icmpv6 type {{ nd-router-solicit, nd-neighbor-solicit, {_REPORTS} }} return
     drop
@@ -158,8 +165,18 @@ def _sources(ports: Mapping[str, Port]) -> Iterator[str]:
     for version in _FAMILIES:
         pairs = (f"{tap} . {ip.exploded}" for tap, ip in ips if ip.version == version)
         yield _collection(f"set ipv{version}", f"type ifname . ipv{version}_addr", pairs)
-    targets = (f"{tap} . {int(ip):#x}" for tap, ip in ips if _FAMILIES[ip.version] == "ip6")
-    yield _collection("set nd_targets", f"typeof iifname . {_ND_TARGET}", targets)
+    yield from _targets((tap, int(ip)) for tap, ip in ips if _FAMILIES[ip.version] == "ip6")
+
+
+def _targets(addresses: Iterable[tuple[str, int]]) -> Iterator[str]:
+    """Yield a chain for each tap with the IPv6 addresses that it may advertise, and their map."""
+    matches: dict[str, list[str]] = {}
+    for tap, address in addresses:
+        matches.setdefault(tap, []).append(f"{_ND_TARGET} {address:#x} return")
+    for number, lines in enumerate(matches.values()):
+        yield _block(f"chain targets_{number}", [*lines, "drop"])
+    taps = (f"{tap} : goto targets_{number}" for number, tap in enumerate(matches))
+    yield _collection("map nd_targets", "type ifname : verdict", taps)
 
 
 def _networks(ruleset: Ruleset) -> Iterator[str]:
