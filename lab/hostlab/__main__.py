@@ -54,7 +54,7 @@ _PACKAGES = {
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m lab.hostlab", description=__doc__)
     parser.add_argument("--dir", type=Path, default=DEFAULT_FOLDER, help="the lab's folder")
-    text = f"the hosts' release: 12, 13, or 12,13 in turn (default: {releases.VARIABLE}, or 12)"
+    text = f"the hosts' release: 11 to 13, or 12,13 in turn (default: {releases.VARIABLE}, or 12)"
     parser.add_argument("--debian", default="", help=text)
     subparsers = parser.add_subparsers(dest="verb", required=True)
     verbs = {verb: subparsers.add_parser(verb, help=text) for verb, text in VERBS.items()}

@@ -38,6 +38,15 @@ HOSTS = (
         inputs=GUESTS,
     ),
     Part(
+        "old-hosts",
+        "Debian 11: its nftables filters real packets, and its libvirt runs, changes and moves "
+        "guests",
+        ("tests/cloud/test_packet_filter.py::*old-",),
+        needs=("host lab", "Debian 11 hosts", "UEFI guest"),
+        workers_per_cpu=1,
+        inputs=(*GUESTS, "networks", "host-checks"),
+    ),
+    Part(
         "vm-backups",
         "real guests are backed up with restic (also to S3) and rsync, and restored, while "
         "the leader fails",

@@ -16,6 +16,7 @@ PREPARATIONS = {
     "OpenID provider": "-m lab.openid",
     "Keycloak": "-m lab.keycloak",
     "host lab": "-m lab.hostlab prepare",
+    "Debian 11 hosts": "-m lab.hostlab --debian 11 prepare",
     "Debian 13 hosts": "-m lab.hostlab --debian 13 prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
     "full hosts": "-m lab.hostlab prepare-full",

@@ -28,21 +28,18 @@ def wait_at(gate: Path) -> None:
 
 def effect_of(work: dict[str, Any]) -> str:
     """The path that an order renames or deletes, or the UUID that it gives to virsh."""
-    match work["action"]:
-        case "import" | "remove":
-            return str(work["path"])
-        case "publish" | "unpublish":
-            return str(work["file"]["path"])
-        case "create":
-            return f"{work['directory']}/{work['disk']['name']}"
-        case "prepare" | "receive":
-            return f"{work['machine']['directory']}/disk.0"
-        case "save":
-            return str(work["disks"]["disk.0"]["path"])
-        case "cleanup" | "delete":
-            return str(work["machine"]["directory"])
-        case _:
-            return str(work["machine"]["uuid"])
+    action = work["action"]
+    if action in ("import", "remove"):
+        return str(work["path"])
+    if action in ("publish", "unpublish"):
+        return str(work["file"]["path"])
+    if action == "create":
+        return f"{work['directory']}/{work['disk']['name']}"
+    if action == "save":
+        return str(work["disks"]["disk.0"]["path"])
+    if action in ("prepare", "receive"):
+        return f"{work['machine']['directory']}/disk.0"
+    return str(work["machine"]["directory" if action in ("cleanup", "delete") else "uuid"])
 
 
 class Output:
