@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from lab.cloudlab.cloud import DATASTORES, MIGRATABLE, Cloud, settle, vm_template
@@ -68,6 +70,29 @@ def test_the_state_moves_between_local_datastores(cloud: Cloud, zone: Servers) -
     guest.wait()
     guest.act("undeploy", State.UNDEPLOYED)
     wait_for_emulators(cloud, 0, 0)
+    guest.act("resume", State.RUNNING)
+    counters.have_grown(rebooted=True)
+
+
+def test_the_state_moves_between_local_and_shared_storage(cloud: Cloud, zone: Servers) -> None:
+    counters = Counters(cloud, zone, "local")
+    guest, (first, second) = counters.guest, cloud.lab.hosts
+    shared = cloud.system_datastore("shared", "shared")
+    for host, datastore, live in (
+        (first, shared, True),
+        (second, 0, True),
+        (second, shared, False),
+        (first, 0, False),
+        (second, shared, True),
+    ):
+        settle(lambda: "<ORDER>" in guest.call("orders"))
+        migrate(guest, host, live=live, datastore=datastore)
+        guest.wait()
+        counters.have_grown(rebooted=False)
+        variables = f"<nvram[^>]*>{DATASTORES}/{datastore}/{guest.vm}/nvram.secure<"
+        assert re.search(variables, host.virsh("dumpxml", f"one-{guest.vm}"))
+    wait_for_emulators(cloud, 0, 1)
+    guest.act("poweroff-hard", State.POWEROFF)
     guest.act("resume", State.RUNNING)
     counters.have_grown(rebooted=True)
 

@@ -31,7 +31,7 @@ HOSTS = (
         (
             *files("tests/cloud", "days_work lost_hosts migration migration_orders plans uefi"),
             "tests/cloud/test_clones.py",
-            *files("tests/cloud", "host_upgrade unequal_cpus"),
+            *files("tests/cloud", "host_upgrade moves_between_datastores unequal_cpus"),
         ),
         needs=("host lab", "Debian 13 hosts", "UEFI guest"),
         workers_per_cpu=1,

@@ -10,6 +10,8 @@ from proof.sim.cloud.tables import Tables, Vm
 BOOT_FAILURES = tuple(f"BOOT{it}_FAILURE" for it in ("", "_MIGRATE", "_UNDEPLOY", "_STOPPED"))
 
 LOCAL, SHARED = STORAGES = ("local", "shared")
+MIXED = "mixed"
+"""The first system datastore is local. The second, and the images, are shared."""
 CEPH = "ceph"
 THICK, THIN, LVM = ON_SAN = ("lvm-thick", "lvm-thin", "lvm")
 """The first two have the TM_MAD fs_lvm_ssh."""

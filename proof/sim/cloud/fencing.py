@@ -8,8 +8,9 @@ from contextlib import suppress
 from functools import partial
 
 from proof.sim.cloud import faults
-from proof.sim.cloud.declarations import ON_SAN, SHARED
+from proof.sim.cloud.declarations import MIXED, ON_SAN, SHARED
 from proof.sim.cloud.hypervisor import Hypervisor
+from proof.sim.cloud.tables import SYSTEM_DATASTORES
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.cloud.users import until
 from proof.sim.cloud.world import HYPERVISORS, CloudWorld
@@ -142,5 +143,8 @@ def fence(trial: CloudTrial, index: int) -> None:
     # On LVM, a stored VM's files are not shared: it resumes only on the host that fetches them.
     has_files = judge.tables.stored(vm) or vm.state in ("PROLOG_RESUME", "BOOT_STOPPED")
     can_move = world.storage == SHARED or (world.storage in ON_SAN and not has_files)
+    if world.storage == MIXED:  # Only the source knows where a guest in transit has its data.
+        is_in_transit = has_files or judge.tables.step_of(vm).name in ("send", "recall")
+        can_move = vm.datastore == SYSTEM_DATASTORES[1] and not is_in_transit
     if can_move and vm.host == host.name and not (host.is_up or is_excused or is_explained):
         world.rules.broken("a fenced host's VMs start elsewhere", str(vm))

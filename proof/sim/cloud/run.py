@@ -8,8 +8,9 @@ from collections.abc import Sequence
 
 from proof.sim import faults
 from proof.sim.cloud.catalogue import VERBS
-from proof.sim.cloud.declarations import CEPH, ON_SAN, OS_IMAGE, STORAGES
+from proof.sim.cloud.declarations import CEPH, LOCAL, MIXED, ON_SAN, OS_IMAGE, STORAGES
 from proof.sim.cloud.faults import KINDS
+from proof.sim.cloud.operations.storage_moves import INSTEAD
 from proof.sim.cloud.tables import Vm
 from proof.sim.cloud.trial import CloudTrial, run_cloud
 from proof.sim.cloud.users import until
@@ -22,7 +23,7 @@ RECOVER_EVERY = 3
 
 _TERMINATE = ("terminate", "terminate-hard")
 RECOVERIES = [name for name in VERBS if name.startswith("recover-")]
-_STORAGES = [it for variant in ON_SAN for it in (*STORAGES * 3, variant, CEPH)]
+_STORAGES = [it for variant in ON_SAN for it in (*STORAGES * 2, LOCAL, MIXED, variant, CEPH)]
 _ACTIONS = [name for name, verb in VERBS.items() if verb.states]
 OPERATIONS = (
     *("create", "create-on-hold", *_ACTIONS, *RECOVERIES),
@@ -84,7 +85,10 @@ class _Person:
             if chance.random() < (0.7 if has_failed or self._is_busy() else 0.2):
                 return chance.choice((*RECOVERIES, "recover-retry", "recover-recreate"))
         sensible = [name for name in _ACTIONS if vm.state in VERBS[name].states] or _TERMINATE
-        return chance.choice(sensible if chance.random() < 0.9 else _ACTIONS)
+        name = chance.choice(sensible if chance.random() < 0.9 else _ACTIONS)
+        if self._world.storage == MIXED and chance.random() < 0.5:
+            return INSTEAD.get(name, name)
+        return name
 
     async def _create(self) -> None:
         chance = self._chance

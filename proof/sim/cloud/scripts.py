@@ -30,6 +30,16 @@ _IMAGE_CALLS: dict[str, Callable[[CloudTrial], Awaitable[None]]] = {
     "add-files": lambda it: it.users.add_files(),
 }
 _FILES = 'OS = [KERNEL_DS = "$FILE[IMAGE=KERNEL]"] CONTEXT = [FILES_DS = "$FILE[IMAGE=CONTEXT]"]'
+_TPM = "TPM = [ MODEL = tpm-crb ]\n"
+_ALL = f"DISK = [ IMAGE_ID = {PERSISTENT_IMAGE} ]\n{_TPM}"
+_LOCAL = "TM_MAD_SYSTEM = ssh\n"
+_TEMPLATES = {
+    "create-with-files": _FILES,
+    "create-with-tpm": _TPM,
+    "create-with-all": _ALL,
+    "create-local": _LOCAL,
+    "create-local-with-all": _LOCAL + _ALL,
+}
 
 MOMENT_SECONDS = 0.14
 """Long enough for a host to begin a copy, a start or a shutdown, and too short to finish it."""
@@ -81,12 +91,10 @@ async def _call(trial: CloudTrial, word: str) -> None:  # noqa: PLR0912  # one f
             await users.administer("one.vmgroup.allocate", "NAME = app ROLE = [ NAME = web ]")
         case "pack":
             await users.pack()
-        case "create-with-tpm":
-            await users.create(extra="TPM = [ MODEL = tpm-crb ]\n")
+        case _ if word in _TEMPLATES:
+            await users.create(extra=_TEMPLATES[word])
         case "create-persistent":
             await users.create(images=(PERSISTENT_IMAGE,))
-        case "create-with-files":
-            await users.create(extra=_FILES)
         case _ if word in _IMAGE_CALLS:
             await _IMAGE_CALLS[word](trial)
         case _:

@@ -21,7 +21,10 @@ class LiveTransfer:
         self._target.require_libvirt()
         self._transfer, self._job = transfer, Migration()
         self._domain = source.domain(transfer.uuid)
-        self._copy = Domain(self._domain.xml, self._target.files)
+        xml = self._domain.xml
+        for old, new in transfer.directories.items():
+            xml = xml.replace(f"{old}/", f"{new}/")
+        self._copy = Domain(xml, self._target.files)
 
     async def run(self) -> None:
         source, boots = self._source, self._source.boots

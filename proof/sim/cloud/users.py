@@ -12,7 +12,7 @@ from proof.linearizability import Outcome
 from proof.sim.clients import SimCaller
 from proof.sim.cloud import uploads
 from proof.sim.cloud.catalogue import VERBS
-from proof.sim.cloud.declarations import CEPH, LOCAL, LVM, OS_IMAGE, THICK, THIN
+from proof.sim.cloud.declarations import CEPH, LOCAL, LVM, MIXED, OS_IMAGE, THICK, THIN
 from proof.sim.cloud.operations.backups import VAULT
 from proof.sim.cloud.storage import STORAGE_HOST
 from proof.sim.cloud.tables import IMAGE_DATASTORE, SYSTEM_DATASTORES, Vm
@@ -23,6 +23,7 @@ POLL_SECONDS = 0.02
 _VAULT = f"NAME=vault TYPE=BACKUP_DS DS_MAD=rsync RSYNC_USER=oneadmin RSYNC_HOST={STORAGE_HOST}"
 _DRIVERS = {
     CEPH: "ceph CEPH_USER = libvirt",
+    MIXED: "shared",
     THICK: "fs_lvm_ssh",
     THIN: "fs_lvm_ssh LVM_THIN_ENABLE = YES",
 }
@@ -68,7 +69,9 @@ class Users:
             self._must("one.vn.chmod", 0, *everybody),
             self._must("one.template.chmod", 0, *everybody),
         )
-        shared = SYSTEM_DATASTORES if self._world.storage != LOCAL else ()
+        shared = {LOCAL: (), MIXED: SYSTEM_DATASTORES[1:]}.get(
+            self._world.storage, SYSTEM_DATASTORES
+        )
         await until(lambda: all(map(self._is_measured, (IMAGE_DATASTORE, *shared))))
         await self.create_image(empty=False)
         await self.create_image(empty=True)
@@ -87,7 +90,8 @@ class Users:
         await until(
             lambda: any(it.findtext("STATE") == "2" for it in self._judge.tables.hosts.values())
         )
-        await self._must("one.datastore.update", 0, driver, 1)
+        if storage != MIXED:
+            await self._must("one.datastore.update", 0, driver, 1)
         await self._must("one.datastore.allocate", f"{driver}NAME = other\nTYPE = SYSTEM_DS", -1)
 
     async def _add_user(self) -> None:

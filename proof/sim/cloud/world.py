@@ -18,7 +18,7 @@ from oned.raft.timing import Options
 from oned.raft.types import Member
 from oned.resources.catalogue import LATEST
 from proof.sim.cloud import ceph, lvm
-from proof.sim.cloud.declarations import CEPH, ON_SAN, SHARED
+from proof.sim.cloud.declarations import CEPH, MIXED, ON_SAN, SHARED
 from proof.sim.cloud.driver import SimDriver
 from proof.sim.cloud.files import Directory, DiskImage
 from proof.sim.cloud.hypervisor import DATASTORES, Hypervisor
@@ -76,7 +76,7 @@ class CloudWorld(World):
     Attributes:
         former_token: of its last leader before that.
         reinstalled: the hosts that have lost their journal.
-        storage: the kind of all its datastores.
+        storage: the kind of its datastores.
     """
 
     machine_type = FrontEnd
@@ -108,7 +108,8 @@ class CloudWorld(World):
         for host in self.hosts.values():
             host.peers, host.observer = self.hosts, self.judge
         self.storage = storage
-        for oid in (IMAGE_DATASTORE, *SYSTEM_DATASTORES) if storage == SHARED else ():
+        mounted = {SHARED: SYSTEM_DATASTORES, MIXED: SYSTEM_DATASTORES[1:]}.get(storage)
+        for oid in (IMAGE_DATASTORE, *mounted) if mounted else ():
             export = Directory(is_shared=True)
             for name in names if oid == IMAGE_DATASTORE else HYPERVISORS:
                 self.hosts[name].files.mount(f"{DATASTORES}/{oid}", export)

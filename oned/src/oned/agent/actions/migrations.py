@@ -55,8 +55,13 @@ async def send(attempt: Attempt, work: Send) -> Result:
 
 
 async def vacate(attempt: Attempt, work: Vacate) -> Result:
-    """Delete the directory that a migrated VM has left. Raise ``Failed`` if a guest uses a file."""
+    """Delete the directory that a migrated VM has left. Raise ``Failed`` if a guest uses a file.
+
+    Nothing is done if the VM has since returned to that shared datastore.
+    """
     store = storage.of(attempt, work["machine"])
+    if await store.has_moved_on():
+        return {"outcome": "done"}
     for name in await attempt.system.names(work["machine"]["directory"]):
         await disks.require_unused(attempt.system, store.path(name))
     await store.delete_all()

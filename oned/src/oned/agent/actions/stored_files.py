@@ -5,6 +5,7 @@ The hypervisor runs both copies, so a storage host needs no login on other hosts
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from posixpath import dirname
 
 from oned.agent import storage
@@ -13,11 +14,11 @@ from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.guests import machines
 from oned.agent.migration import target
-from oned.agent.protocol import SNAPSHOTS_SUFFIX, Result
+from oned.agent.protocol import SNAPSHOTS_SUFFIX, Location, Result
 from oned.agent.protocol.migration import Receive
 from oned.agent.protocol.placements import Reserve, Transfer
 from oned.agent.storage import directories, disks, trees, unexpected
-from oned.agent.storage.files import snapshot_files
+from oned.agent.storage.files import inspection, snapshot_files
 
 
 async def reserve(attempt: Attempt, work: Reserve) -> Result:
@@ -55,8 +56,20 @@ async def store(attempt: Attempt, work: Transfer) -> Result:
                 await snapshot_files.remove_former_name(attempt, path)
         # These stay on this host, which lists them. Otherwise each move would leave another copy.
         kept = await unexpected.files(attempt, machine["directory"])
-        await trees.copy_directory(attempt, disks.local(machine["directory"]), stored, kept)
+        await _copy(attempt, work, disks.local(machine["directory"]), stored, kept)
     return {"outcome": "done"}
+
+
+async def _copy(
+    attempt: Attempt, work: Transfer, source: Location, target: Location, skipped: Iterable[str]
+) -> None:
+    """Copy a VM's directory without the ``skipped`` paths. Its links to images stay links."""
+    links = {disk["name"]: disk["source"] for disk in work.get("links", ())}
+    for name, image in links.items():
+        assert image is not None
+        await inspection.require_link(attempt.system, f"{source['path']}/{name}")
+        await disks.link(attempt, f"{target['path']}/{name}", image["path"])
+    await trees.copy_directory(attempt, source, target, [*skipped, *links])
 
 
 async def fetch(attempt: Attempt, work: Transfer) -> Result:
@@ -80,7 +93,7 @@ async def fetch(attempt: Attempt, work: Transfer) -> Result:
     )
     await target.receive(attempt, arrival)
     if stored:
-        await trees.copy_directory(attempt, stored, disks.local(machine["directory"]))
+        await _copy(attempt, work, stored, disks.local(machine["directory"]), ())
     return {"outcome": "done"}
 
 

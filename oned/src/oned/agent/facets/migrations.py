@@ -6,6 +6,7 @@ Programs inherit ``lock``, so that it stays held for as long as they run.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import AbstractAsyncContextManager
 from typing import NamedTuple, Protocol
 
@@ -22,9 +23,11 @@ class Transfer(NamedTuple):
     """A live migration.
 
     Attributes:
-        devices: the disks to copy into existing files of the same path, such as ``vda``.
+        devices: the disks to copy into existing files, such as ``vda``.
         port: the console's port on the target; 0 if it stays the same.
         marker: a file that is renamed to ``receipt`` on success, unless it is gone by then.
+        directories: maps the VM's directory to that on the target, if they differ.
+        bases: the backing file that the target's copy already has, for each thin device.
     """
 
     uuid: str
@@ -33,6 +36,8 @@ class Transfer(NamedTuple):
     port: int
     marker: str
     receipt: str
+    directories: Mapping[str, str] = {}
+    bases: Mapping[str, str] = {}
 
 
 class Progress(NamedTuple):

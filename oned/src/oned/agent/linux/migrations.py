@@ -11,7 +11,7 @@ import asyncio
 import json
 import os
 import re
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
 from glob import glob
 from typing import Any
@@ -111,13 +111,17 @@ class _Migrations:
         command = [*_VIRSH, *_KEEPALIVE, "migrate", "--domain", transfer.uuid, *_FLAGS]
         command += [f"--desturi=qemu+ssh://{host}/system?no_tty=1", f"--migrateuri=tcp://{host}"]
         if transfer.devices:
-            command += ["--copy-storage-all", f"--migrate-disks={','.join(transfer.devices)}"]
+            extent = "inc" if await _shares_backing_files(transfer) else "all"
+            command += [f"--copy-storage-{extent}", f"--migrate-disks={','.join(transfer.devices)}"]
             if await _can_write_synchronously(transfer.host):
                 command.append("--copy-storage-synchronous-writes")
         xml = running = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
         if transfer.port or _OLD_EMULATOR in xml or names_layers(xml):
             xml = relocated(xml, {}, transfer.port)
-        if (xml := await apparmor.name_backing_files(xml)) != running:
+        xml = await apparmor.name_backing_files(xml)  # This reads the files at their old paths.
+        if transfer.directories:
+            xml = relocated(xml, transfer.directories, 0)
+        if xml != running:
             command.append(f"--xml={_STDIN}")
         script = ("sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt)
         try:
@@ -286,7 +290,7 @@ def names_layers(xml: str) -> bool:
     return ".snap/" in xml and layer_names.replace_layers(ET.fromstring(xml))  # noqa: S314
 
 
-def relocated(xml: str, directories: dict[str, str], port: int) -> str:
+def relocated(xml: str, directories: Mapping[str, str], port: int) -> str:
     """Return a domain's XML with its files in new directories, and its console on ``port`` unless
     that is 0.
 
@@ -323,6 +327,23 @@ def _peer_seconds() -> float:
 async def _ask(*arguments: str) -> str:
     """Run a virsh command with a timeout, and return its output."""
     return await libvirt.change(*arguments, seconds=_ANSWER_SECONDS)
+
+
+async def _shares_backing_files(transfer: Transfer) -> bool:
+    """Return True if some disks to copy are thin, and the target has the backing file of each.
+
+    Only their top layers must then be sent. The running domain decides, not the zone's database.
+    """
+    if not transfer.bases:
+        return False
+    disks = _disks(await _domain(transfer.uuid))
+    backing = {
+        device: source.get("file")
+        for device, disk in disks.items()
+        for source in disk.iterfind("backingStore/source")
+        if device in transfer.devices
+    }
+    return backing == transfer.bases
 
 
 async def _can_write_synchronously(target: str) -> bool:

@@ -79,9 +79,17 @@ class DomainMove:
         later order, abort it and raise the error.
         """
         files = self._handover.marker, self._handover.receipt
-        devices = list(self._work["mirrors"])
-        port = self._work["port"]
-        transfer = Transfer(self._uuid, self._host, devices, port, *files)
+        mirrors = self._work["mirrors"]
+        old, new = self._work["machine"]["directory"], self._work["target"]["path"]
+        transfer = Transfer(
+            *(self._uuid, self._host, list(mirrors), self._work["port"], *files),
+            directories={} if old == new else {old: new},
+            bases={
+                device: disk["source"]["path"]
+                for device, disk in mirrors.items()
+                if disk["source"] and disk.get("kind") == "thin"
+            },
+        )
         sending = asyncio.ensure_future(self._libvirt.migrate(transfer, lock))
         resuming = asyncio.ensure_future(self._resume_target(peer, sending))
         try:

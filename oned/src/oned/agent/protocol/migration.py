@@ -52,7 +52,8 @@ class Send(TypedDict):
     The result's details have ``moved``. Without them, the host cannot tell.
 
     Attributes:
-        target: the VM's new directory. Without a host, only the disks move.
+        target: the VM's new directory. Without a host, only the disks move. With one, the
+            domain gets that directory's paths.
         mirrors: the disks to copy, by device.
         port: the console's port on the target; 0 if it stays the same.
     """

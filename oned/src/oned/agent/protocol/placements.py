@@ -51,11 +51,16 @@ class Reserve(TypedDict):
     size_mb: int
 
 
-class Transfer(TypedDict):
+class _TransferOptions(TypedDict, total=False):
+    links: list[Disk]
+
+
+class Transfer(_TransferOptions):
     """Copy the VM's files to the directory ``stored``, or from it.
 
     There is none if its own directory ``is_shared``, or has nothing that must be kept.
     ``migration`` marks a fetched directory as incomplete, until ``adopt`` or ``discard``.
+    ``links`` are created again instead of being copied. With any, ``stored`` is on a mount.
     """
 
     action: Literal["store", "fetch"]

@@ -124,6 +124,22 @@ async def is_published(system: System, path: str) -> bool:
     return True
 
 
+async def link(attempt: Attempt, path: str, image: str) -> None:
+    """Create a link to an image durably, unless it exists. Raise ``Failed`` without the image."""
+    system = attempt.system
+    if not await is_published(system, path):
+        await require_image(system, image)
+        await attempt.check()
+        await system.facet(VOLUMES).link(path, image)
+        await system.sync(split(path)[0])
+
+
+async def require_image(system: System, image: str) -> None:
+    """Raise ``Failed`` unless this host has the file of an image on shared storage."""
+    if not await system.exists(image):
+        raise Failed(f"{image} is missing. Check that the host has mounted {split(image)[0]}")
+
+
 async def create(attempt: Attempt, directory: str, disk: Disk) -> None:
     """Create a disk in a directory, empty or as a copy of its source, unless it exists.
 

@@ -62,6 +62,9 @@ class Store(Protocol):
         owns it.
         """
 
+    async def has_moved_on(self) -> bool:
+        """Return True if the directory belongs to a later placement."""
+
     async def create(self, disk: Disk) -> None:
         """Create an empty volume or clone an image. An existing volume stays as it is."""
 

@@ -130,10 +130,10 @@ def test_a_stopped_guest_needs_the_same_hardware(cloud):
     act(cloud, "stop")
     cloud.act("resume")
     host = cloud.admin("host.allocate", "slow", "qemu", "qemu", -1)
-    shared = cloud.admin("datastore.allocate", parse("NAME=s TYPE=SYSTEM_DS TM_MAD=shared"), -1)
+    ceph = cloud.admin("datastore.allocate", parse("NAME=c TYPE=SYSTEM_DS TM_MAD=ceph"), -1)
     for message, *call in (
         ("VM_MAD kvm", "vm.deploy", 0, host, False, -1, ""),
-        ("need TM_MAD", "vm.deploy", 0, 0, False, shared, ""),
+        ("on Ceph. Back it up", "vm.deploy", 0, 0, False, ceph, ""),
         ("STOPPED", "vm.resize", 0, parse("MEMORY=64"), True),
         ("STOPPED", "vm.updateconf", 0, parse("OS=[MACHINE=q35]"), 1),
     ):

@@ -144,8 +144,6 @@ def test_a_stopped_vm_stays_stopped(zone, action, state):
         ({"host": 2}, "the datastore is in cluster"),
         ({"host": 3}, "from VM_MAD qemu to VM_MAD kvm"),
         ({"datastore": 1}, "not a system datastore"),
-        ({"datastore": 101}, "different driver"),
-        ({"datastore": 100, "live": True}, "both the host and"),
         ({"mode": 3}, "must be 0"),
         ({"enforce": True}, "Not enough CPU"),
         ({"caller": ALICE}, "ADMIN VM"),

@@ -1,11 +1,13 @@
-"""A VM's directory on the host's own disk, where each disk is a full copy.
+"""A VM's directory on the host's own disk, with copies, thin clones and links.
 
-No other host uses it, so the host's journal is enough to reject outdated orders.
+No other host uses it, so the host's journal is enough to reject outdated orders. It has thin clones
+and links only if the VM has moved here from shared storage.
 """
 
 from __future__ import annotations
 
 from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Machine
 from oned.agent.storage import directories, disks
 from oned.agent.storage.files import inspection, snapshot_files
@@ -34,14 +36,37 @@ class LocalStore:
         """Only check that the directory is this VM's: there is no other host to lock out."""
         await self.require()
 
+    async def has_moved_on(self) -> bool:
+        """Return False: no other host can take the directory over."""
+        return False
+
     async def create(self, disk: Disk) -> None:
-        """Create a disk unless it exists, and copy the listed snapshots of its image."""
+        """Create a disk unless it exists: empty, or as a copy, thin clone or link of its image.
+
+        A copy also gets the listed snapshots of its image.
+        """
         await self.require()
         await inspection.require_kind(self._system, self._machine, disk)
-        await disks.create(self._attempt, self._directory, disk)
-        if image := disk["source"]:
-            copy = disks.local(self.path(disk["name"]))
-            await snapshot_files.copy(self._attempt, image, copy, disk.get("snapshots", ()))
+        attempt = self._attempt
+        image = disk["source"]
+        kind = disk.get("kind", "copy")
+        path = self.path(disk["name"])
+        if image is None or kind == "copy":
+            await disks.create(attempt, self._directory, disk)
+            if image:
+                snapshots = disk.get("snapshots", ())
+                await snapshot_files.copy(attempt, image, disks.local(path), snapshots)
+        elif kind == "link":
+            await disks.link(attempt, path, image["path"])
+        elif not await disks.is_published(self._system, path):
+            await disks.require_image(self._system, base := image["path"])
+            await attempt.say(f"Cloning {base} to {path}")
+            create = self._system.facet(VOLUMES).create_overlay
+            await disks.publish(
+                attempt,
+                disks.local(path),
+                lambda new: create(new, base, disk["size_mb"], attempt.lock),
+            )
 
     async def delete(self, name: str) -> None:
         """Delete the disk ``name`` and its snapshots, except snapshots that the zone's database

@@ -1,4 +1,4 @@
-"""A VM's directory on a file system that all hosts mount, with copies, thin clones and links.
+"""A VM's directory on a file system that all hosts mount.
 
 A host's journal cannot reject the orders of other hosts. So each *placement* of a VM on a host has
 a higher *epoch*, and adds an empty file with that number to the VM's directory. The highest epoch
@@ -14,10 +14,8 @@ from posixpath import dirname
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import SHARED_MARKER
-from oned.agent.facets.volumes import VOLUMES
-from oned.agent.protocol import Disk, Machine
-from oned.agent.storage import directories, disks
-from oned.agent.storage.files import inspection
+from oned.agent.protocol import Machine
+from oned.agent.storage import directories
 from oned.agent.storage.files.local import LocalStore
 
 
@@ -63,34 +61,9 @@ class SharedStore(LocalStore):
         await self._attempt.check()
         await self._mark(self.path(f"{self._prefix}{self._epoch}"))
 
-    async def create(self, disk: Disk) -> None:
-        """Create a disk unless it exists: empty, or as a copy, thin clone or link of its image."""
-        source = disk["source"]
-        kind = disk.get("kind", "copy")
-        if source is None or kind == "copy":
-            await super().create(disk)
-            return
-        await self.require()
-        path = self.path(disk["name"])
-        image = source["path"]
-        attempt = self._attempt
-        volumes = self._system.facet(VOLUMES)
-        await inspection.require_kind(self._system, self._machine, disk)
-        if await disks.is_published(self._system, path):
-            return
-        if not await self._system.exists(image):
-            raise Failed(f"{image} is missing. Check that the host has mounted {dirname(image)}")
-        if kind == "link":
-            await attempt.check()
-            await volumes.link(path, image)
-            await self._system.sync(self._directory)
-        else:
-            await attempt.say(f"Cloning {image} to {path}")
-            await disks.publish(
-                attempt,
-                disks.local(path),
-                lambda new: volumes.create_overlay(new, image, disk["size_mb"], attempt.lock),
-            )
+    async def has_moved_on(self) -> bool:
+        """Return True if the directory belongs to a later placement."""
+        return await self._owner(self._directory) > self._epoch
 
     async def delete_all(self) -> None:
         """Delete the VM's directory, unless it belongs to another VM.
@@ -115,17 +88,20 @@ class SharedStore(LocalStore):
 
     async def _check_epoch(self, directory: str) -> None:
         """Raise ``Failed`` if the directory has a later epoch than the order's."""
+        if (owner := await self._owner(directory)) > self._epoch:
+            raise Failed(
+                f"The VM has moved on: {self._directory} belongs to its placement of epoch {owner},"
+                f" and this order is from epoch {self._epoch}"
+            )
+
+    async def _owner(self, directory: str) -> int:
+        """Return the highest epoch that is recorded in a directory, or 0."""
         numbers = (
             name.removeprefix(self._prefix)
             for name in await self._system.names(directory)
             if name.startswith(self._prefix)
         )
-        owner = max(map(int, filter(str.isdecimal, numbers)), default=0)
-        if owner > self._epoch:
-            raise Failed(
-                f"The VM has moved on: {self._directory} belongs to its placement of epoch {owner},"
-                f" and this order is from epoch {self._epoch}"
-            )
+        return max(map(int, filter(str.isdecimal, numbers)), default=0)
 
     async def _mark(self, path: str) -> None:
         """Create an empty file durably, unless it exists."""

@@ -103,7 +103,7 @@ class Backend(ABC):
         shares_volumes: all hosts reach its volumes. They count against the datastore instead of
             a host, any host can work on them, and images that need no clone are used in place.
         shares_directories: all hosts see the same directory of a VM, with its memory and firmware.
-        can_migrate: a VM can move to another system datastore of this backend.
+        can_migrate: a VM can move to and from other system datastores that have this capability.
         can_migrate_live: it can do so while it runs.
         can_snapshot: its disks and images can have snapshots.
         can_snapshot_persistent: so can a disk of a persistent image, which then keeps them.

@@ -37,10 +37,12 @@ def move(run: Run, host: Host) -> None:
     record = run.vm.current_history
     was_running = record.rstime and not record.retime
     works = [run.control("release")]
-    if not run.call.view(Datastore, home.ds_id).backend.shares_directories:
-        works.append(run.control("delete"))  # the host's own directory, which has no disks
-    for placement in former:
-        run.place(Role.TARGET, host, run.call.view(Datastore, placement.ds_id))
+    datastores = [run.call.view(Datastore, placement.ds_id) for placement in former]
+    for placement, datastore in zip(former, datastores, strict=True):
+        if not datastore.backend.shares_directories:  # It has no disks, or outdated copies.
+            works.append(run.control("delete", Role(placement.role)))
+    for datastore in datastores:
+        run.place(Role.TARGET, host, datastore)
     for old, new in zip(former, run.placements[-len(former) :], strict=True):
         run.end(old)
         run.revise(new._replace(role=old.role))

@@ -34,7 +34,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import networks
 from oned.resources.vms.schedules import power
 from oned.resources.vms.steps.power import UP
-from oned.resources.vms.storage import volumes
+from oned.resources.vms.storage import moves
 from oned.template import Template
 
 _FORMER_NAMES = {"shutdown": "terminate", "shutdown-hard": "terminate-hard"}
@@ -215,7 +215,7 @@ def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra
             datastore = call.load_authorized(Datastore, ds_id, Right.USE)
         if enforce:
             deployment.check_capacity(vm, host)
-            if lack := volumes.refusal(vm, datastore):
+            if lack := moves.shortage(call, vm, datastore):
                 raise action_error(lack)
         deployment.deploy(draft, vm, host, datastore, by=call.caller.uname)
     return oid

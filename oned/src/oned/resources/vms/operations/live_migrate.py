@@ -26,14 +26,14 @@ from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import orders
 from oned.resources.vms.steps.migration.move import Move
-from oned.resources.vms.storage import file_images
+from oned.resources.vms.storage import file_images, moves
 
 _REASON = 2
 """The ACTION of the history record."""
 
 
 class LiveMigrate(Move):
-    """Moves a running guest to another host, or its disks to another datastore.
+    """Moves a running guest to another host, its disks to another datastore, or both.
 
     Attributes:
         has_probed: the target has said whether the guest runs there.
@@ -57,32 +57,31 @@ class LiveMigrate(Move):
         super().check(call, vm, host, datastore, keeps_memory=keeps_memory)
         backend = datastore.backend
         changes_datastore = datastore.oid != vm.current_history.ds_id
-        if changes_datastore:
-            if not backend.can_migrate_live:
-                raise action_error(
-                    "This datastore's driver cannot move the disks of a running VM",
-                    attribute="LIVE",
-                )
-            if firmware.state_files(vm):
-                raise _not_live(
-                    "UEFI variables and TPM state cannot move to another datastore while the guest"
-                    " runs"
-                )
-            if file_images.boot_records(vm):  # The running domain would keep their old paths.
-                raise _not_live(
-                    "A kernel from KERNEL_DS cannot move to another datastore while the guest runs"
-                )
-            if host.oid != vm.current_history.hid:
-                raise action_error(
-                    "A live migration cannot change both the host and the system datastore."
-                    " Change one after the other",
-                    attribute="LIVE",
-                )
+        if changes_datastore and not backend.can_migrate_live:
+            raise action_error(
+                "This datastore's driver cannot move the disks of a running VM", attribute="LIVE"
+            )
+        if changes_datastore and host.oid != vm.current_history.hid:
+            call.require(moves.LEVEL, "A live migration to both another host and datastore")
         if "SNAPSHOT" in vm.spec and (changes_datastore or not backend.shares_directories):
             raise _not_live(
                 "A live migration that copies disks would lose the system snapshots inside them",
                 ", or delete them first",
             )
+        if host.oid == vm.current_history.hid:  # Only a new QEMU can use new paths for these.
+            way = ", or live to another host" if call.has(moves.LEVEL) else ""
+            if firmware.state_files(vm):
+                raise _not_live(
+                    "UEFI variables and TPM state cannot move to another datastore while the guest"
+                    " runs on the same host",
+                    way,
+                )
+            if file_images.boot_records(vm):
+                raise _not_live(
+                    "A kernel from KERNEL_DS cannot move to another datastore while the guest runs"
+                    " on the same host",
+                    way,
+                )
 
     @step(State.MIGRATE, on=Role.TARGET, seconds=COPY_SECONDS)
     def receive(self, run: Run) -> Work:
@@ -173,21 +172,33 @@ class LiveMigrate(Move):
         If only the target is fenced, set ERROR and cancel the migration. If the source is fenced
         during the transfer, first ask the target whether it has the guest. If no host is left with
         the guest, treat the guest as powered off, but only if another host can take over its files
-        (``is_portable``).
+        (``is_portable``), and the target cannot have newer ones.
         """
         if Role.HOME not in fenced:
             if Role.TARGET not in fenced or run.step == "recall":
                 return None
             run.error("MIGRATE: The target host was fenced")
             return self.leave(run) if run.step == "receive" else self.recall
+        # Only the source knows which of two copies is the latest.
+        is_portable &= not self._may_have_switched(run)
         if self.has_moved or self.is_evicted or run.step == "receive" or Role.TARGET in fenced:
             return self.give_up_guest(run) if is_portable else None
         if run.step in ("probe", "evict"):
             return None
         if not self.has_probed:
             return self.probe
-        # With local disks, only the source knows which copy is the latest.
         return self.evict if is_portable else None
+
+    def may_change_host(self, run: Run) -> bool:
+        """Return False while the guest may have switched to copies on the host's own disk."""
+        return not self._may_have_switched(run) or orders.is_shared(run, Role.TARGET)
+
+    def _may_have_switched(self, run: Run) -> bool:
+        """Return True if the guest may have written to the target's copies, without a known
+        handover.
+        """
+        is_open = run.step in ("send", "recall", "probe", "evict")
+        return is_open and orders.has_two_copies(run)
 
     def recover(self, run: Run, *, success: bool) -> Next:
         """Return how to continue after ``onevm recover --success`` or ``--failure``.

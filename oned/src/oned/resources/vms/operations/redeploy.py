@@ -34,7 +34,7 @@ from oned.resources.vms.lifecycle import (
 from oned.resources.vms.machine import booted
 from oned.resources.vms.operations import suspend
 from oned.resources.vms.steps import loading, power, storage
-from oned.resources.vms.storage import stored_files
+from oned.resources.vms.storage import moves, stored_files
 
 
 class Resubmit(Operation):
@@ -75,23 +75,27 @@ class _Return(Operation):
         vm = run.vm
         host = call.view(Host, self.host_id)
         datastore = call.view(Datastore, self.datastore_id)
-        if reason := stored_files.host_refusal(vm, host) or stored_files.datastore_refusal(
-            vm, datastore
-        ):
+        if reason := stored_files.host_refusal(vm, host):
             raise action_error(reason)
+        if reason := stored_files.datastore_refusal(vm, datastore):
+            if not call.has(moves.LEVEL):
+                raise action_error(reason)
+            _check_move(run, host, datastore)
+            moves.reserve_space(run.draft, vm, datastore)
         self.has_checkpoint = stored_files.has_memory(vm)
         if self.has_checkpoint:
             booted.keep_cpu(call, vm)
         self.former_directory = work.machine(call, vm)["directory"]
         run.revise(run.placement(Role.HOME)._replace(role=Role.SOURCE.value))
         run.place(Role.HOME, host, datastore)
+        moves.record(vm, run.placement(Role.SOURCE).tm_mad)
         self.migration = f"{run.placement(Role.HOME).epoch}-{call.now}"
         run.stamp("pstime")
         return self.fetch
 
     @step(None, seconds=COPY_SECONDS)
     def fetch(self, run: Run) -> Work:
-        """Copy the VM's directory from the storage host, unless all hosts share it."""
+        """Copy the VM's directory from where it is stored, unless the host shares it."""
         return storage.transfer(run, "fetch", self.migration)
 
     @fetch.result
@@ -181,7 +185,7 @@ class _Return(Operation):
         The new host stops any domain and discards its partial copy, in the background.
         """
         works = [run.control("release")]
-        if not storage.is_shared(run):
+        if not storage.is_same_directory(run, Role.SOURCE):
             machine = work.machine(run.call, run.vm)
             works.append(Arrival(action="discard", machine=machine, migration=self.migration))
         storage.move_back(run)
@@ -201,9 +205,12 @@ class _Return(Operation):
     def may_change_host(self, run: Run) -> bool:
         """Return True if another host can continue the operation.
 
-        That needs a shared directory, or else a finished fetch and no checkpoint.
+        That needs a shared directory that is the valid copy, or else a finished fetch and no
+        checkpoint.
         """
-        return storage.is_shared(run) or not (self.has_checkpoint or run.step == "fetch")
+        if storage.is_shared(run):
+            return not (run.has(Role.SOURCE) and storage.own_copy(run, Role.SOURCE))
+        return not (self.has_checkpoint or run.step == "fetch")
 
     def recover(self, run: Run, *, success: bool) -> Next:
         """Return how to continue after ``onevm recover --success`` or ``--failure``.
@@ -220,6 +227,18 @@ class _Return(Operation):
         """Repeat the current step, or go back to ``adopt`` after a failed restore."""
         # The checkpoint must name the console's port, which may have changed after the failure.
         return self.adopt if run.state is State.BOOT_STOPPED_FAILURE else super().retry(run)
+
+
+def _check_move(run: Run, host: Host, datastore: Datastore) -> None:
+    """Raise ``Failure`` unless the host can bring a stored VM's files into another datastore."""
+    moves.check(run.call, run.vm, datastore)
+    former = run.call.view(Datastore, run.vm.current_history.ds_id)
+    if former.backend.shares_directories and host.cluster_id not in former.clusters:
+        raise action_error(
+            f"The VM's disks are in system datastore {former.oid}, which host [{host.oid}] lacks."
+            " Deploy it on a host that has that datastore, and then migrate it",
+            attribute="HOST_ID",
+        )
 
 
 class DeployStopped(_Return):

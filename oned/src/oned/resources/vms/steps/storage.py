@@ -21,7 +21,7 @@ from oned.resources.vms.lifecycle import Placement, Role, Run, expectations, wor
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.storage import stored_files, volumes
+from oned.resources.vms.storage import moves, stored_files, volumes
 
 
 def is_shared(run: Run) -> bool:
@@ -97,16 +97,35 @@ def move_back(run: Run) -> None:
     run.placements = [*run.placements, _renewed(run, stored)]
     move_in(run)
     record.ds_id = stored.ds_id
-    record.tm_mad = stored.tm_mad
+    former, record.tm_mad = record.tm_mad, stored.tm_mad
+    moves.record(run.vm, former)
 
 
 def drop(run: Run, role: Role) -> None:
     """End the stored placement that has this ``role``.
 
-    If it has its own copy of the files in a keeper, that copy is first deleted in the background.
+    If it has its own copy of the files, that copy is first deleted in the background.
     """
-    works = [delete_copy(run, role)] if run.placement(role).directory else []
+    works = [delete_copy(run, role)] if own_copy(run, role) else []
     run.retire(role, *works)
+
+
+def own_copy(run: Run, role: Role) -> Location | None:
+    """Return the directory of the stored placement ``role``; None if it has none, or the home's."""
+    stored = run.placement(role)
+    if stored.directory:
+        return Location(host=stored.hostname, path=stored.directory)
+    if stored.ds_id == run.placement(Role.HOME).ds_id:
+        return None
+    datastore = run.call.view(Datastore, stored.ds_id)
+    if not datastore.backend.shares_directories:
+        return None
+    return Location(host="", path=work.machine(run.call, run.vm_at(role))["directory"])
+
+
+def is_same_directory(run: Run, role: Role) -> bool:
+    """Return True if the stored placement ``role`` has the home's directory, on shared storage."""
+    return is_shared(run) and run.placement(role).ds_id == run.placement(Role.HOME).ds_id
 
 
 def delete_copy(run: Run, role: Role) -> Work:
@@ -115,15 +134,19 @@ def delete_copy(run: Run, role: Role) -> Work:
 
 
 def transfer(run: Run, action: Literal["store", "fetch"], migration: str = "") -> Transfer:
-    """Build the work that copies the VM's files to ("store") or from ("fetch") their keeper."""
-    stored = run.placement(Role.TARGET if action == "store" else Role.SOURCE)
-    return Transfer(
+    """Build the work that copies the VM's files to ("store") or from ("fetch") storage."""
+    role = Role.TARGET if action == "store" else Role.SOURCE
+    order = Transfer(
         action=action,
         machine=work.machine(run.call, run.vm),
-        stored=Location(host=stored.hostname, path=stored.directory) if stored.directory else None,
-        is_shared=is_shared(run),
+        stored=own_copy(run, role),
+        is_shared=is_same_directory(run, role),
         migration=migration,
     )
+    links = filter(volumes.is_in_place, volumes.files(run.vm.spec.vectors("DISK")))
+    if order["stored"] and (references := [volumes.reference(run.call, it) for it in links]):
+        order["links"] = references
+    return order
 
 
 def _renewed(run: Run, like: Placement) -> Placement:

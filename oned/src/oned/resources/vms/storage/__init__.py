@@ -5,6 +5,7 @@ A *disk* is a DISK attribute, and its *volume* is the file or block device with 
 
 disks             completes DISK attributes, and acquires their images
 volumes           how each disk is created in a system datastore, and the space that it takes
+moves             which other system datastores a VM can move to
 new_images        the images that are created together with a VM
 file_images       kernels, initrds and context files
 initial_tpm       decides which new VM gets the TPM of a restored backup

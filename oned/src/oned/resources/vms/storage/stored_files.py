@@ -43,11 +43,16 @@ def has_memory(vm: Vm) -> bool:
 def keeper(call: Call, vm: Vm) -> Datastore:
     """Return the datastore that keeps the files of a VM on local storage while it has no host.
 
-    That is the VM's system datastore if it has a storage host. Otherwise it is a non-system
-    datastore of the VM's images or cluster with a storage host or shared directories. Raises
-    ``Failure`` if there is none.
+    That is the shared datastore of an image that a thin clone or a link needs, or else the VM's
+    system datastore if it has a storage host. Otherwise it is a non-system datastore of the VM's
+    images or cluster with a storage host or shared directories. Raises ``Failure`` if there is
+    none.
     """
     record = vm.current_history
+    for disk in vm.spec.vectors("DISK"):
+        if "IMAGE_ID" in disk and disk.get("LN_TARGET") == "NONE":
+            if (home := call.view(Datastore, int(disk["DATASTORE_ID"]))).backend.shares_directories:
+                return home  # A storage host may lack the image.
     if (system := call.view(Datastore, record.ds_id)).bridge:
         return system
     of_images = [
@@ -94,8 +99,9 @@ def host_refusal(vm: Vm, host: Host) -> str:
 
 
 def datastore_refusal(vm: Vm, datastore: Datastore) -> str:
-    """Return why a stopped or undeployed VM cannot resume in a system datastore, or "" if it
-    can.
+    """Return why a stopped or undeployed VM cannot simply resume in a system datastore, or "".
+
+    The scheduler keeps to this. A deployment that names the datastore may also move the VM.
     """
     record = vm.current_history
     backend = BY_TM_MAD[record.tm_mad]

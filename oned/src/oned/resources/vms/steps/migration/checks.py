@@ -17,7 +17,7 @@ from oned.resources.vms.lifecycle import deployment
 from oned.resources.vms.machine import architectures, software
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration.tables import ROUTES
-from oned.resources.vms.storage import stored_files, volumes
+from oned.resources.vms.storage import moves, stored_files, volumes
 
 
 def check_target(
@@ -48,20 +48,7 @@ def check_target(
             f" [{host.cluster_id}], and VM requires to be placed on cluster [{_ids(clusters)}]",
             attribute="HOST_ID",
         )
-    if not datastore.is_system:
-        raise action_error(
-            f"datastore [{datastore.oid}] is not a system datastore.", attribute="DATASTORE_ID"
-        )
-    if datastore.oid != record.ds_id and not datastore.backend.can_migrate:
-        raise action_error(
-            "System datastore migration not supported by driver", attribute="DATASTORE_ID"
-        )
-    if datastore.backend != call.view(Datastore, record.ds_id).backend:
-        raise action_error(
-            "Cannot migrate to a system datastore with a different driver", attribute="DATASTORE_ID"
-        )
-    if reason := volumes.incompatibility(vm.spec.vectors("DISK"), datastore):
-        raise action_error(reason, attribute="DATASTORE_ID")
+    moves.check(call, vm, datastore)
     if host.cluster_id not in datastore.clusters:
         raise action_error(
             f"Cannot migrate VM [{vm.oid}] to host [{host.oid}] and system datastore"

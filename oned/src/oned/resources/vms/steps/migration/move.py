@@ -26,7 +26,7 @@ from oned.resources.vms.lifecycle import ABORT, COMMIT, FAIL, Next, Operation, R
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import checks, orders
 from oned.resources.vms.steps.migration.tables import ROUTES, Route
-from oned.resources.vms.storage import volumes
+from oned.resources.vms.storage import moves
 
 
 class Move(Operation):
@@ -76,9 +76,7 @@ class Move(Operation):
         host = call.load(Host, self.host_id)
         datastore = call.load(Datastore, self.datastore_id)
         self.check(call, vm, host, datastore, keeps_memory=keeps_memory)
-        if datastore.backend.shares_directories and datastore.oid != vm.current_history.ds_id:
-            size_mb = volumes.system_mb(vm.spec.vectors("DISK"))
-            run.draft.edit(Datastore, datastore.oid).debit(size_mb)
+        moves.reserve_space(run.draft, vm, datastore)
         new_cluster = -1 if host.cluster_id == vm.current_history.cid else host.cluster_id
         with checks.counting_arrivals(run.draft, vm, new_cluster):
             run.place(Role.TARGET, host, datastore, keeps_memory=keeps_memory)
@@ -92,6 +90,7 @@ class Move(Operation):
     def hand_over(self, run: Run) -> None:
         """Make the target the VM's home, and open a history record there. This is never undone."""
         run.switch()
+        moves.record(run.vm, run.placement(Role.SOURCE).tm_mad)
         self.has_moved = True
 
     @step(None)

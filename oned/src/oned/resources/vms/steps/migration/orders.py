@@ -6,11 +6,13 @@ A ``Role`` names one of the VM's *placements*, or reservations on hosts: its cur
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine
 from oned.agent.protocol.migration import Receive, Send
 from oned.resources.datastores import Datastore
 from oned.resources.vms.lifecycle import Role, Run, work
-from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.steps.snapshots import records
 from oned.resources.vms.storage import disks, volumes
 
@@ -25,15 +27,27 @@ def is_same_host(run: Run, other: Role) -> bool:
     return run.placement(other).host_id == run.placement(Role.HOME).host_id
 
 
+def is_shared(run: Run, role: Role = Role.HOME) -> bool:
+    """Return True if all hosts share the directories of a placement's system datastore."""
+    return run.call.load(Datastore, run.placement(role).ds_id).backend.shares_directories
+
+
 def is_same_directory(run: Run, other: Role) -> bool:
     """Return True if the placement ``other`` and the home use one directory on shared storage."""
-    return run.placement(other).ds_id == run.placement(Role.HOME).ds_id and _is_shared(run)
+    return run.placement(other).ds_id == run.placement(Role.HOME).ds_id and is_shared(run)
 
 
 def shares_storage(run: Run) -> bool:
     """Return True if the home and the target may use the same directory, image or volume."""
     home = machine(run, Role.HOME)
-    return _is_shared(run) or "volumes" in home or "links" in home
+    return is_shared(run) or "volumes" in home or "links" in home
+
+
+def has_two_copies(run: Run) -> bool:
+    """Return True if the guest writes to other files at the target than at its home."""
+    in_directory = volumes.files(run.vm.spec.vectors("DISK"))
+    has_state = any(map(_is_written, in_directory)) or bool(firmware.state_files(run.vm))
+    return has_state and not is_same_directory(run, Role.TARGET)
 
 
 def new_port(run: Run, old: Role, new: Role) -> int:
@@ -44,7 +58,9 @@ def new_port(run: Run, old: Role, new: Role) -> int:
 
 def prepare(run: Run, migration: str) -> Receive:
     """Build the work that checks the target host, and creates the VM's directory there."""
-    is_remote = not (_is_shared(run) or is_same_host(run, Role.TARGET))
+    datastore = run.call.view(Datastore, run.placement(Role.HOME).ds_id)
+    is_mounted = is_shared(run) and run.placement(Role.TARGET).cluster_id in datastore.clusters
+    is_remote = not (is_mounted or is_same_host(run, Role.TARGET))
     source = _directory(run, Role.HOME, is_remote=is_remote)
     return Receive(
         action="receive",
@@ -121,8 +137,13 @@ def _mirrors(run: Run) -> dict[str, Disk]:
     return {
         disk["TARGET"]: files[disk["TARGET"]]
         for disk in volumes.files(run.vm.spec.vectors("DISK"))
-        if not (disks.is_cdrom(disk) or disks.is_read_only(disk))
+        if _is_written(disk)
     }
+
+
+def _is_written(disk: Mapping[str, str]) -> bool:
+    """Return True if the guest writes to this disk's own file, rather than to an image."""
+    return not (disks.is_cdrom(disk) or disks.is_read_only(disk) or volumes.is_in_place(disk))
 
 
 def _volumes(run: Run, *, with_context: bool = True) -> dict[str, Disk]:
@@ -140,8 +161,3 @@ def _directory(run: Run, role: Role, *, is_remote: bool) -> Location:
     """Return the VM's directory at a placement, with the host's name only if ``is_remote``."""
     host = run.placement(role).hostname if is_remote else ""
     return Location(host=host, path=machine(run, role)["directory"])
-
-
-def _is_shared(run: Run) -> bool:
-    """Return True if all hosts share the directories of the home's system datastore."""
-    return run.call.load(Datastore, run.placement(Role.HOME).ds_id).backend.shares_directories
