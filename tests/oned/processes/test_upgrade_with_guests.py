@@ -39,6 +39,8 @@ ADDED = {
         "UEFI_MACHINES",
         "MACHINE_ALIASES",
         "GUEST_CPU_FEATURES",
+        "CPU_VENDOR",
+        "CPU_SIGNATURE",
         "SECURITY_GROUP_RULE",
         "SHARED",
     ),

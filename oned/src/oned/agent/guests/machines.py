@@ -10,10 +10,12 @@ from __future__ import annotations
 from contextlib import suppress
 from functools import partial
 from posixpath import join
+from typing import Any
 
 from oned.agent import network, storage
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.facets.devices import DEVICES
 from oned.agent.facets.pci import PCI
 from oned.agent.facets.uefi import UEFI
 from oned.agent.guests import context, halts, tpm
@@ -30,6 +32,7 @@ from oned.agent.protocol import (
     Result,
     Save,
 )
+from oned.agent.protocol.guests import Booted
 from oned.agent.storage import disks, vm_files
 from oned.agent.storage.files import allocation, inspection, internal_snapshots, snapshot_files
 from oned.agent.system import CRASHED, Signal, System
@@ -74,7 +77,7 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
     nics = _nics(work)
     if domains.get(machine["domain"]) == machine["uuid"]:
         await network.after(attempt, nics)
-        return {"outcome": "done", "running": True}
+        return {"outcome": "done", "running": True, "details": await _booted(system, machine)}
     await storage.of(attempt, machine).activate()
     require_not_issued(attempt)
     if machine["domain"] in domains:
@@ -110,7 +113,15 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
         raise
     await network.after(attempt, nics)
     result["running"] = True
+    result["details"] = await _booted(system, machine)
     return result
+
+
+async def _booted(system: System, machine: Machine) -> dict[str, Any]:
+    """Return the fields of ``Booted`` for a running domain; none if libvirt does not answer."""
+    with suppress(Failed, Unavailable):
+        return Booted.parse(await system.facet(DEVICES).domain_xml(machine["uuid"]))._asdict()
+    return {}
 
 
 async def _check_pci_devices(attempt: Attempt, work: Boot) -> None:

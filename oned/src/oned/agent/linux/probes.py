@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from glob import glob
 
@@ -62,6 +63,7 @@ class Probes:
                 "ARCH": machine.machine,
                 "BRIDGES": " ".join(bridges.existing()),
                 **_cgroups(),
+                **processor(cpu),
                 **guest_support.attributes(),
                 "HOSTNAME": machine.nodename,
                 "HYPERVISOR": hypervisor,
@@ -179,6 +181,16 @@ def _cgroups() -> dict[str, str]:
     with suppress(OSError), open("/sys/fs/cgroup/cgroup.controllers") as controllers:
         return {"CGROUPS_VERSION": "2"} if "cpu" in controllers.read().split() else {}
     return {"CGROUPS_VERSION": "1"} if glob("/sys/fs/cgroup/cpu*/cpu.shares") else {}
+
+
+def processor(cpu: Mapping[str, str]) -> dict[str, str]:
+    """Return CPU_VENDOR and CPU_SIGNATURE for the fields of /proc/cpuinfo; none on ARM."""
+    if not (vendor := cpu.get("vendor_id")):
+        return {}
+    return {
+        "CPU_VENDOR": vendor.replace("Genuine", "").replace("Authentic", ""),
+        "CPU_SIGNATURE": "-".join(cpu.get(key, "") for key in ("cpu family", "model", "stepping")),
+    }
 
 
 def _fields(path: str) -> dict[str, str]:

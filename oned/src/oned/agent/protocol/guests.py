@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
+from typing import Literal, NamedTuple, TypedDict
+from xml.etree import ElementTree as ET
 
 from oned.agent.protocol import CommandStatus, Machine
 
@@ -10,6 +11,25 @@ CheckpointVerb = Literal["save", "restore", "inspect", "adapt", "load", "discard
 
 OUTPUT_BYTES = 32 * 1024
 """The limit for each of a command's stdout and stderr, which are stored in the VM."""
+
+
+class Booted(NamedTuple):
+    """The details of a boot: what libvirt has made of the domain. Empty fields are unknown."""
+
+    machine: str = ""
+    cpu_mode: str = ""
+
+    @classmethod
+    def parse(cls, xml: str) -> Booted:
+        """Read the XML of a running or saved domain."""
+        try:
+            domain = ET.fromstring(xml)  # noqa: S314 (written by libvirt)
+        except ET.ParseError:
+            return cls()
+        return cls(
+            "".join(node.get("machine", "") for node in domain.iterfind("os/type")),
+            "".join(node.get("mode", "") for node in domain.iterfind("cpu")),
+        )
 
 
 class StartCommand(TypedDict):

@@ -61,6 +61,17 @@ def _best_cpu_model(cluster: _Element) -> str | None:
     return cpu_models.best_common(template.findtext for template in templates) or None
 
 
+def _mixed_vendors(cluster: _Element) -> str | None:
+    """Return a warning if the hosts that do not emulate their CPU have several vendors."""
+    vendors = {
+        template.findtext("CPU_VENDOR", "")
+        for template in _of_hosts(cluster, "TEMPLATE")
+        if template.findtext("VM_MAD") != "qemu"
+    } - {""}
+    warning = "whatever its model, a running guest moves only to hosts of the same vendor"
+    return f"{', '.join(sorted(vendors))}: {warning}" if len(vendors) > 1 else None
+
+
 def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_Element], str | None]:
     """Return a formatter for a cluster's total, occupied or available "CPU" or "MEM" (``kind``).
 
@@ -134,6 +145,7 @@ PROGRAM = Program(
                     )
                 ),
                 ("BEST CPU MODEL", _best_cpu_model),
+                ("CPU VENDORS", _mixed_vendors),
             ),
             beside="host",
         ),

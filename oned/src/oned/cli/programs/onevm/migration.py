@@ -24,6 +24,7 @@ COMMANDS = (
             Flag("-e", "--enforce", "Refuse if the target lacks the capacity"),
             Argument("datastoreid", of="datastore", default=-1),
             Choice(_BY_POWEROFF, default=0),
+            Flag("", "--force", "Accept another CPU vendor or model, where the guest may crash"),
         ),
     ),
     action("resched", "Let the scheduler move VMs to other hosts.", "setting resched flag"),

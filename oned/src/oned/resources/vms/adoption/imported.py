@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Protocol, TypeVar
 
 from oned.agent.protocol.adoption import Findings
+from oned.agent.protocol.guests import Booted
 from oned.model.calls.draft import Draft
 from oned.model.common import checks
 from oned.model.pools.objects import PoolObject
@@ -22,7 +23,7 @@ from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
 from oned.resources.networks.drivers import DRIVERS, Driver
 from oned.resources.vms.adoption import imported_devices, imported_disks, imported_hardware
-from oned.resources.vms.machine import cpu_settings, firmware, hardware
+from oned.resources.vms.machine import booted, cpu_settings, firmware, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.snapshots import records
 from oned.resources.vms.storage import stored_files
@@ -46,6 +47,11 @@ def is_deployed(vm: Vm) -> bool:
     """Return True if the VM has files, on a host or kept from a stop or an undeploy."""
     state = vm.lifecycle_state
     return state.is_on_host or state in stored_files.STORED or stored_files.is_stored(vm)
+
+
+def _has_memory(vm: Vm) -> bool:
+    """Return True if the VM's guest runs, or will continue from saved memory."""
+    return vm.lifecycle_state in _WITH_MEMORY or stored_files.has_memory(vm)
 
 
 def update(vm: Vm, view: View) -> None:
@@ -103,7 +109,7 @@ def obstacles(vm: Vm, view: View | None = None) -> Iterator[tuple[str, str]]:
 
     Without a ``view``, its disks are not compared with their datastores.
     """
-    if firmware.tpm_model(vm) and vm.lifecycle_state in _WITH_MEMORY:
+    if firmware.tpm_model(vm) and _has_memory(vm):
         yield "It has a TPM, whose state only libvirt has while it runs", "Power it off."
     nics = [it for it in vm.spec.vectors("NIC") if "NETWORK_ID" in it]
     for name, vectors in (("DISK", vm.spec.vectors("DISK")), ("NIC", nics)):
@@ -208,3 +214,5 @@ def apply(draft: Draft, vm: Vm, found: Findings) -> None:
     imported_hardware.keep(vm, definition, keeps_cpu=not has_evc)
     if (former := imported_hardware.parse(definition)) is not None:
         imported_devices.keep(draft, vm, former)
+        if _has_memory(vm):
+            booted.record(draft.call, vm, Booted.parse(definition))

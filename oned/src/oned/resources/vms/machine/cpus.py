@@ -1,8 +1,8 @@
 """Compares the CPU of an x86 guest with the models and features that hosts report.
 
-A wrong refusal cannot be overridden, while libvirt still checks whatever passes here. So anything
-uncertain passes: a list that a host does not report, another architecture, and a CPU that RAW XML
-describes.
+The scheduler cannot override a wrong refusal, while libvirt still checks most of what passes here.
+So anything uncertain passes: a list that a host does not report, another architecture, and a CPU
+that RAW XML describes.
 """
 
 from __future__ import annotations
@@ -21,10 +21,13 @@ from oned.resources.vms.machine.defaults import Defaults, as_deployed
 from oned.resources.vms.model import Vm
 from oned.template import cpu_models
 
-_EMULATOR = "qemu"
+EMULATOR = "qemu"
 """The VM_MAD of hosts that emulate the CPU."""
 
+PASSTHROUGH = "host-passthrough"
+
 _RAW_CPU = re.compile(r"<cpu[\s>]")
+_RAW_MODE = re.compile(r"""<cpu\s[^>]*\bmode\s*=\s*["']([\w-]+)""")
 _FEATURES_SHOWN = 5
 _ALIASES = {
     "sse3": "pni",
@@ -41,9 +44,6 @@ _ADDED_BY_KVM = (
     "tsc-deadline,tsc_adjust,umip,virt-ssbd,x2apic"
 )
 """Features that KVM may give a guest although the physical CPU does not list them."""
-
-_PASSED_THROUGH = cpu_models.INSTRUCTION_SETS | {"hle", "pcid", "pdpe1gb", "rtm", "svm", "vmx"}
-"""The features that are compared for a guest with its host's CPU."""
 
 
 class Cpu(NamedTuple):
@@ -77,11 +77,13 @@ class Offer(NamedTuple):
     Attributes:
         features: those that a guest can get.
         accepted_features: those that libvirt lets a guest ask for, which may be more.
+        own_features: those that a guest with the host's own CPU is known to have.
     """
 
     models: frozenset[str] = frozenset()
     features: frozenset[str] = frozenset()
     accepted_features: frozenset[str] = frozenset()
+    own_features: frozenset[str] = frozenset()
 
     def lack(self, cpu: Cpu) -> str:
         """Return a message that names the missing model or features, or "" if none is missing."""
@@ -98,7 +100,7 @@ def offer(host: Host) -> Offer:
     read = host.template.get
     if read("ARCH") == ARM:
         return Offer()
-    if host.vm_mad == _EMULATOR:  # its physical CPU does not matter
+    if host.vm_mad == EMULATOR:  # its physical CPU does not matter
         return _parse_offer(read("KVM_CPU_MODELS"), read("GUEST_CPU_FEATURES"), "", "")
     names = ("KVM_CPU_MODELS", "GUEST_CPU_FEATURES", "KVM_CPU_MODEL", "KVM_CPU_FEATURES")
     return _parse_offer(*map(read, names))
@@ -155,6 +157,23 @@ def at_home(call: Call, vm: Vm, wanted: Cpu | None = None) -> Cpu:
     return Cpu(cpu.model, cpu.features & offered.features)
 
 
+def of_host(call: Call, vm: Vm) -> Cpu:
+    """Return the CPU of a guest to which the VM's last host has passed its own through."""
+    home = call.peek(Host, vm.current_history.hid)
+    if home is None:
+        return Cpu()
+    # Unless RAW XML describes the CPU, the VM's flags add and remove features.
+    wanted = _wanted(call, vm, home)
+    return wanted if wanted.features and not wanted.model else Cpu("", offer(home).own_features)
+
+
+def mode(call: Call, vm: Vm, host: Host) -> str:
+    """Return the CPU mode or model that the VM asks for on a host, also through RAW XML."""
+    if match := _RAW_MODE.search(_raw(vm, Defaults(call, vm, host))):
+        return match[1]
+    return cpu_settings.resolve(call, vm, host, is_kvm=host.vm_mad == "kvm")[0]
+
+
 def _lack_at_boot(call: Call, vm: Vm, host: Host, *, is_home: bool) -> str:
     """Return a message about the CPU model or features that a host lacks for a boot, or "".
 
@@ -168,7 +187,7 @@ def _lack_at_boot(call: Call, vm: Vm, host: Host, *, is_home: bool) -> str:
         return ""
     if _boots_although_unlisted(call, vm, cpu.model):
         cpu = Cpu() if is_home else cpu.as_features()
-    may_boot = host.vm_mad == _EMULATOR or _has_instructions(offered, cpu)
+    may_boot = host.vm_mad == EMULATOR or _has_instructions(offered, cpu)
     if may_boot and all(other.lack(cpu) for other in _neighbours_offers(call, host)):
         return ""
     return offered.lack(cpu)
@@ -178,19 +197,23 @@ def _wanted(call: Call, vm: Vm, host: Host) -> Cpu:
     """Return the CPU that the VM asks for on a host, with the defaults that apply there."""
     vm = as_deployed(call, vm, host)
     defaults = Defaults(call, vm, host)
-    raw = hardware.effective(vm, "RAW").get("DATA", "") + defaults.single("RAW")
-    if hardware.is_arm(vm) or _RAW_CPU.search(raw):
+    if hardware.is_arm(vm) or _RAW_CPU.search(_raw(vm, defaults)):
         return Cpu()
     model, flags = cpu_settings.resolve(call, vm, host, is_kvm=host.vm_mad == "kvm")
     removed = {_canonical(name) for name, is_required in flags.items() if not is_required}
     cpu = Cpu.named(model, *flags)
     if model in CPU_MODES.words:
-        cpu = Cpu("", cpu.features | (offer(host).features & _PASSED_THROUGH))
+        cpu = Cpu("", cpu.features | offer(host).own_features)
     elif removed or model == "qemu64" or vm.spec.get("EMULATOR") or defaults.single("EMULATOR"):
         # The list of models does not decide: a removed feature may be the one that the host lacks,
         # Intel hosts may omit QEMU's default model, and another emulator has other models.
         cpu = cpu.as_features()
     return Cpu(cpu.model, cpu.features - removed)
+
+
+def _raw(vm: Vm, defaults: Defaults) -> str:
+    """Return the VM's RAW XML, followed by the default one, which it overrides."""
+    return hardware.effective(vm, "RAW").get("DATA", "") + defaults.single("RAW")
 
 
 def _boots_although_unlisted(call: Call, vm: Vm, model: str) -> bool:
@@ -225,11 +248,14 @@ def _parse_offer(models: str, features: str, physical_model: str, physical_featu
     """
     names = frozenset(f"{models} {physical_model}".split())
     for_guests = _parse_features(features)
+    # Only newer versions of libvirt name the details of nesting.
+    own = frozenset(name for name in for_guests if not name.startswith("vmx-"))
     if physical_features and not features:
         implied = map(cpu_models.instruction_sets, names)
         for_guests = _parse_features(f"{physical_features},{_ADDED_BY_KVM}").union(*implied)
+        own = for_guests & cpu_models.INSTRUCTION_SETS
     accepted = for_guests | _parse_features(physical_features)
-    return Offer(names if models else frozenset(), for_guests, accepted)
+    return Offer(names if models else frozenset(), for_guests, accepted, own)
 
 
 def _parse_features(text: str) -> frozenset[str]:

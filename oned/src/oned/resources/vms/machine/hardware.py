@@ -68,6 +68,9 @@ SCSI_CONTEXT = "Q35_SCSI_CONTEXT"
 BOOTED_CPU = "BOOTED_CPU"
 """The item of OS with the CPU model and features of the last boot, such as "Nehalem +aes"."""
 
+BOOTED_HOST_CPU = "BOOTED_HOST_CPU"
+"""The item of OS with what the guest has seen of a physical CPU: see ``processors``."""
+
 _NEW = "2"
 _IMPORTED = "imported"
 _UEFI_ON_Q35 = "3"
@@ -75,7 +78,7 @@ _UEFI_ON_Q35 = "3"
 
 INTERNAL_ITEMS = (
     *("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS),
-    *(VARIABLES, BOOTED_MACHINE, BOOTED_CPU, SCSI_CONTEXT),
+    *(VARIABLES, BOOTED_MACHINE, BOOTED_CPU, BOOTED_HOST_CPU, SCSI_CONTEXT),
 )
 """The items of OS that ``resolve`` does not take from a template."""
 

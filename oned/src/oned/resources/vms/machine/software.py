@@ -62,11 +62,14 @@ def _software_refusals(vm: Vm, call: Call | None) -> Callable[[Host], str]:
     return refusal
 
 
-def check(call: Call, vm: Vm, host: Host, *, keeps_memory: bool = False) -> None:
+def check(
+    call: Call, vm: Vm, host: Host, *, keeps_memory: bool = False, any_cpu: bool = False
+) -> None:
     """Raise ``Failure`` if the host reports that it lacks software or a CPU that the VM needs.
 
     The emulator and a named machine type are not checked if the VM or its defaults set an EMULATOR.
-    ``keeps_memory`` means that the guest continues there without a boot.
+    ``keeps_memory`` means that the guest continues there without a boot, and ``any_cpu`` that it
+    may do so on another CPU.
     """
     if lack := _software_refusals(vm, call)(host):
         raise action_error(
@@ -75,7 +78,7 @@ def check(call: Call, vm: Vm, host: Host, *, keeps_memory: bool = False) -> None
             attribute="HOST_ID",
         )
     if keeps_memory:
-        booted.check(call, vm, host)
+        booted.check(call, vm, host, any_cpu=any_cpu)
     else:
         check_cpu(call, vm, host)
 

@@ -199,7 +199,7 @@ class Migrate(Move):
             run.stamp("rstime")
             if self.has_checkpoint:
                 return self.unpause
-            booted.record(run.call, run.vm)
+            booted.record(run.call, run.vm, booted.reported(result))
             return self.unpause_boot
         may_retry = run.spans_hosts and self.loads <= loading.PORT_CHANGES_MAX
         if may_retry and power.avoid_busy_port(run, Role.TARGET):

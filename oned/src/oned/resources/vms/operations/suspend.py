@@ -26,6 +26,7 @@ from oned.resources.vms.lifecycle import (
     step,
     work,
 )
+from oned.resources.vms.machine import booted
 from oned.resources.vms.model import Vm
 
 _SUSPEND, _RESUME = 10, 11
@@ -105,6 +106,7 @@ class Suspend(_Checkpointing):
         Refuse a VM with PCI devices.
         """
         pci.check_memory_can_be_saved(run.vm)
+        booted.keep_cpu(run.call, run.vm)
         run.set_reason(_SUSPEND)
         run.vm.resched = False
         return self.save
@@ -135,7 +137,12 @@ class Restore(_Checkpointing):
     )
 
     def begin(self, run: Run) -> Next:
-        """Start a new history record, and continue with ``restore``."""
+        """Start a new history record, and continue with ``restore``.
+
+        Refuse the VM if its host has got another CPU since the guest booted.
+        """
+        advice = f"Migrate the VM, or discard its memory: onevm poweroff --hard {run.vm.oid}"
+        booted.check_home(run.call, run.vm, booted.processor(run.call, run.vm), advice)
         run.new_record()
         run.set_reason(_RESUME)
         run.stamp("rstime")

@@ -15,6 +15,7 @@ from oned.agent.protocol.system_snapshots import SystemSnapshot, Verb
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.registry import Registry, integer, string
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.vms.definition import reused_ids
@@ -29,7 +30,8 @@ from oned.resources.vms.lifecycle import (
     step,
     work,
 )
-from oned.resources.vms.machine import booted, cpus, firmware
+from oned.resources.vms.machine import booted, cpus, firmware, hardware
+from oned.resources.vms.machine.processors import Processor
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.snapshots import checks, methods, records
 from oned.resources.vms.storage import disks, volumes
@@ -122,6 +124,8 @@ class CreateSnapshot(_SnapshotChange):
             "TIME": str(run.call.now),
             "SYSTEM_DISK_SIZE": str(size_mb),
         }
+        if run.call.has(Level.MAINTENANCE) and (seen := booted.processor(run.call, vm).format()):
+            snapshot[hardware.BOOTED_HOST_CPU] = seen
         vm.spec.add("SNAPSHOT", Vector(snapshot))
         self.mark(run, "CREATE")
         return self.create
@@ -166,9 +170,11 @@ class RevertSnapshot(_SnapshotChange):
     def begin(self, run: Run) -> Next:
         """Mark the snapshot as being reverted to, and continue with ``revert``.
 
-        The VM's next backup will be a full one.
+        The VM's next backup will be a full one. Refuse a snapshot from another physical CPU.
         """
         self.mark(run, "REVERT")
+        advice = "Move the VM to such a host first, with: onevm migrate --poff"
+        booted.check_home(run.call, run.vm, self._processor(run), advice)
         run.vm.backups = run.vm.backups.without_chain()  # No bitmap records a revert.
         return self.revert
 
@@ -182,7 +188,14 @@ class RevertSnapshot(_SnapshotChange):
         """Record a changed CPU, and commit on success. Otherwise have the host clean up."""
         if cpu := result.get("details", {}).get("cpu"):
             booted.record_cpu(run.call, run.vm, cpus.Cpu.parse(str(cpu)))
+        if result["outcome"] == "done" and any(seen := self._processor(run)):
+            booted.record_processor(run.call, run.vm, seen)
         return COMMIT if result["outcome"] == "done" else self.settle
+
+    def _processor(self, run: Run) -> Processor:
+        """Return what the snapshot's guest has seen of a physical CPU, if that is recorded."""
+        snapshot = _snapshots(run.vm)[self.snapshot_id]
+        return Processor.parse(snapshot.get(hardware.BOOTED_HOST_CPU, ""))
 
     @step(None)
     def settle(self, run: Run) -> Work:

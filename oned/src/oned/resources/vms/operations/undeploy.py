@@ -29,6 +29,7 @@ from oned.resources.vms.lifecycle import (
     step,
     work,
 )
+from oned.resources.vms.machine import booted
 from oned.resources.vms.operations import suspend
 from oned.resources.vms.steps import power, storage
 from oned.resources.vms.storage import stored_files
@@ -49,6 +50,8 @@ class _Leave(Operation):
         ``reason`` is OpenNebula's number for the action, which becomes the history record's ACTION.
         """
         run.set_reason(reason)
+        if reason == stored_files.STOP:  # The host may be deleted before the guest resumes.
+            booted.keep_cpu(run.call, run.vm)
         self.has_checkpoint = run.began_in is State.SUSPENDED
         self.is_running = run.began_in.counts_as_running
         if not run.has(Role.TARGET):

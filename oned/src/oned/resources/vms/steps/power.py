@@ -31,7 +31,7 @@ def has_booted(run: Run, result: Result) -> bool:
     """
     if result.get("running") or result["outcome"] == "done":
         run.problem = ""
-        booted.record(run.call, run.vm)
+        booted.record(run.call, run.vm, booted.reported(result))
         return True
     if _PORT_IN_USE.search(run.problem) and (port := run.change_port()):
         run.problem += f". The console's port is in use: the next attempt gets port {port}"

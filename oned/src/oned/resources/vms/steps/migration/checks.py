@@ -21,11 +21,18 @@ from oned.resources.vms.storage import moves, stored_files, volumes
 
 
 def check_target(
-    call: Call, vm: Vm, host: Host, datastore: Datastore, *, keeps_memory: bool = False
+    call: Call,
+    vm: Vm,
+    host: Host,
+    datastore: Datastore,
+    *,
+    keeps_memory: bool = False,
+    any_cpu: bool = False,
 ) -> None:
     """Raise ``Failure`` unless the host and system datastore are a valid new place for the VM.
 
-    Capacity is not checked. ``keeps_memory`` says that the guest moves without a reboot.
+    Capacity is not checked. ``keeps_memory`` says that the guest moves without a reboot, and
+    ``any_cpu`` that it may do so to another CPU.
     """
     record = vm.current_history
     if host.state == OFFLINE:
@@ -40,7 +47,7 @@ def check_target(
     architectures.check(vm, host)
     if host.oid != record.hid:
         has_memory = keeps_memory or stored_files.may_have_checkpoint(vm)
-        software.check(call, vm, host, keeps_memory=has_memory)
+        software.check(call, vm, host, keeps_memory=has_memory, any_cpu=any_cpu)
     clusters = spec.clusters(call, vm)
     if clusters is not None and host.cluster_id not in clusters:
         raise action_error(

@@ -23,6 +23,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.lifecycle import ABORT, COMMIT, FAIL, Next, Operation, Role, Run, step
+from oned.resources.vms.machine import booted
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import checks, orders
 from oned.resources.vms.steps.migration.tables import ROUTES, Route
@@ -34,6 +35,7 @@ class Move(Operation):
 
     Attributes:
         enforce: check the target's capacity.
+        force: keep the guest's memory although the target has another CPU.
         migration: names this migration in the files of both hosts.
         has_moved: the handover has happened, so the former target is the VM's home.
         is_running: whether the guest runs in its home, as far as is known.
@@ -42,6 +44,7 @@ class Move(Operation):
     host_id: int = -1
     datastore_id: int = -1
     enforce: bool = False
+    force: bool = False
     migration: str = ""
     has_moved: bool = False
     is_running: bool = False
@@ -55,7 +58,9 @@ class Move(Operation):
         Nothing is changed, so the preview of a flush calls this too. Quotas, ports and dedicated
         resources are checked only by ``reserve``. ``keeps_memory`` means a move without a reboot.
         """
-        checks.check_target(call, vm, host, datastore, keeps_memory=keeps_memory)
+        checks.check_target(
+            call, vm, host, datastore, keeps_memory=keeps_memory, any_cpu=self.force
+        )
         checks.check_hypervisor(vm, host, keeps_memory=keeps_memory)
         if keeps_memory:
             pci.check_memory_can_be_saved(vm)
@@ -89,9 +94,13 @@ class Move(Operation):
 
     def hand_over(self, run: Run) -> None:
         """Make the target the VM's home, and open a history record there. This is never undone."""
+        if keeps_memory := self.is_running or self.has_checkpoint:
+            booted.keep_cpu(run.call, run.vm)
         run.switch()
         moves.record(run.vm, run.placement(Role.SOURCE).tm_mad)
         self.has_moved = True
+        if keeps_memory and self.force:
+            booted.accept_host(run.call, run.vm)
 
     @step(None)
     def adopt(self, run: Run) -> Work:
