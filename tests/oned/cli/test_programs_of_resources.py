@@ -47,11 +47,12 @@ async def test_hosts_move_between_clusters(typed):
     assert "BEST CPU MODEL" not in shown
 
 
-async def test_a_cluster_with_two_cpu_vendors_says_so(typed):
+async def test_a_cluster_with_two_cpu_vendors_says_so(typed, tmp_path):
     for name, vendor in (("a", "Intel"), ("b", "Intel"), ("c", "AMD")):
         assert "CPU VENDORS" not in (await typed("onecluster", "show", "0"))[1]
         await typed("onehost", "create", name, *KVM)
-        await typed("onehost", "update", name, "--append", stdin=f"CPU_VENDOR={vendor}")
+        (facts := tmp_path / name).write_text(f"CPU_VENDOR={vendor}")
+        await typed("onehost", "update", name, str(facts), "--append")
     _, shown, _ = await typed("onecluster", "show", "0")
     assert "CPU VENDORS: AMD, Intel: whatever its model, a running guest moves only" in shown
 

@@ -11,7 +11,8 @@ from oned.model.tables.levels import Level
 from oned.resources.vms.machine import booted
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ALICE, Known
-from tests.oned.resources.support.scheduling_zone import Zone
+from tests.oned.resources.support.fencing_zone import SHARED
+from tests.oned.resources.support.scheduling_zone import Zone, parse
 
 INTEL, AMD, OTHER = range(3)
 SAVE, POWEROFF = range(2)
@@ -91,7 +92,9 @@ def test_a_suspended_guest_does_not_resume_on_a_new_processor(zone):
 
 
 def test_a_snapshot_is_reverted_only_on_its_vendor(zone):
-    zone.deploy(host=INTEL)
+    zone.call("vm.allocate", parse("CPU=1 MEMORY=64 DISK=[TYPE=fs, SIZE=1, FORMAT=qcow2]"), True)
+    zone.call("vm.deploy", 0, INTEL, False, SHARED, "")
+    zone.run()
     zone.call("vm.snapshotcreate", 0, "before")
     zone.run()
     migrate(zone, AMD, mode=POWEROFF)
@@ -109,7 +112,7 @@ def test_a_guest_of_a_fenced_host_boots_on_any_vendor(zone):
     assert recorded(zone) == "AMD,EPYC-Rome,23-49-0"
 
 
-@pytest.mark.parametrize("text", [PASSTHROUGH, "RAW=[DATA=\"<cpu mode='host-passthrough'/>\"]"])
+@pytest.mark.parametrize("text", [PASSTHROUGH, "RAW=\"<cpu mode='host-passthrough'/>\""])
 @pytest.mark.parametrize(
     ("other", "lack"),
     [
