@@ -48,7 +48,7 @@ async def test_hosts_move_between_clusters(typed):
 
 
 async def test_a_cluster_with_two_cpu_vendors_says_so(typed, tmp_path):
-    for name, vendor in (("a", "Intel"), ("b", "Intel"), ("c", "AMD")):
+    for name, vendor in (("node1", "Intel"), ("node2", "Intel"), ("node3", "AMD")):
         assert "CPU VENDORS" not in (await typed("onecluster", "show", "0"))[1]
         await typed("onehost", "create", name, *KVM)
         (facts := tmp_path / name).write_text(f"CPU_VENDOR={vendor}")
