@@ -14,6 +14,7 @@ from lab.cloudlab.cloud import Cloud
 from lab.hostlab.lab import Host
 
 FAILED = 255
+_NOTE = re.compile(r"^Note: (.*)\n", re.MULTILINE)
 
 
 class Fault(NamedTuple):
@@ -27,6 +28,19 @@ class Fault(NamedTuple):
     repair: str = ""
 
 
+OLD_RULES = Fault(
+    """cp /usr/sbin/nft /run/nft
+cat > /run/spoiler <<'END'
+#!/bin/sh
+sed 's/iifname vmap @nd_targets/iifname . @th,64,128 { "tap" . 1 } drop/' | /run/nft "$@"
+END
+chmod 755 /run/spoiler; mount --bind /run/spoiler /usr/sbin/nft""",
+    "nft refuses the rules of security groups",
+    "umount /usr/sbin/nft",
+)
+"""For Debian 11: its nft gets a raw payload in a concatenation, as in the rules of release 0.6."""
+
+
 def command(cloud: Cloud, *arguments: str, session: str = "") -> list[str]:
     user, _, password = (session or cloud.client.session).partition(":")
     login = ("--endpoint", cloud.client.endpoint, "--user", user, "--password", password)
@@ -36,7 +50,13 @@ def command(cloud: Cloud, *arguments: str, session: str = "") -> list[str]:
 def onehost_check(cloud: Cloud, *arguments: str, session: str = "") -> tuple[int, str, str]:
     words = command(cloud, *arguments, session=session)
     done = subprocess.run(words, capture_output=True, text=True, check=False)
-    return done.returncode, done.stdout, done.stderr
+    return done.returncode, done.stdout, _NOTE.sub("", done.stderr)
+
+
+def limits(cloud: Cloud, host: Host) -> list[str]:
+    """Check a host, and return its notes. They depend on its optional packages."""
+    done = subprocess.run(command(cloud, host.address), capture_output=True, text=True, check=False)
+    return _NOTE.findall(done.stderr)
 
 
 def findings(cloud: Cloud, host: Host) -> list[str]:

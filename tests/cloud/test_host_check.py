@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import time
 from collections.abc import Iterator
@@ -15,6 +16,7 @@ from lab.cloudlab.cloud import DATASTORES, Cloud, settle
 from lab.cloudlab.servers import Servers
 from lab.hostlab import bmc, openvswitch
 from lab.hostlab.lab import Host, Lab, temporary
+from oned.cli.client import ApiError
 from oned.controller import checker
 from tests.cloud.host_checks import (
     FAILED,
@@ -24,6 +26,7 @@ from tests.cloud.host_checks import (
     broken,
     command,
     findings,
+    limits,
     onehost_check,
     shadow,
     stored,
@@ -182,6 +185,42 @@ def test_good_hosts_have_no_finding_and_stay_as_they_are(cloud: Cloud, host: Hos
 @pytest.mark.parametrize("name", FAULTS)
 def test_a_fault_is_named_until_it_is_repaired(cloud: Cloud, host: Host, name: str) -> None:
     assert_named(cloud, host, FAULTS[name])
+
+
+def test_a_domain_that_libvirt_refuses_is_named(cloud: Cloud, host: Host) -> None:
+    for attribute, finding in (
+        ("RAW=\"<devices><sound model='none'/></devices>\"", "the default settings would not"),
+        ("SPICE_OPTIONS=\"<sound model='ich6' x='y'/>\"", "SPICE would not start: .*validate"),
+    ):
+        cloud.call("host.update", cloud.host_id(host), attribute, 1)
+        try:
+            (line,) = findings(cloud, host)
+        finally:
+            cloud.call("host.update", cloud.host_id(host), 'RAW="" SPICE_OPTIONS=""', 1)
+        assert re.match(f"WARNING: VMs with {finding}", line)
+    assert findings(cloud, host) == []
+
+
+def test_what_the_emulator_lacks_is_a_note_and_a_reason_to_refuse(cloud: Cloud, host: Host) -> None:
+    vm = cloud.call("vm.allocate", "CPU=1 MEMORY=16 GRAPHICS=[TYPE=SPICE]", True)
+    with broken(host, _version("<value>(spice|qxl)<.value>", ""), "rm /usr/local/bin/virsh"):
+        assert findings(cloud, host) == []
+        assert {
+            "It gets no VMs with SPICE: No graphics type spice",
+            "It gets no VMs with QXL: No video model qxl",
+        } <= set(limits(cloud, host))
+        with pytest.raises(ApiError, match="No graphics type spice"):
+            cloud.call("vm.deploy", vm, cloud.host_id(host), False, -1)
+    assert not [it for it in limits(cloud, host) if "SPICE" in it]
+    cloud.call("vm.action", "terminate-hard", vm)
+
+
+def test_a_sudo_rule_of_an_earlier_release_is_no_problem(cloud: Cloud, host: Host) -> None:
+    edit = f"sed -i 's/nft {{}} -f/nft {{}} -f/' {SUDOERS}*"
+    with broken(host, edit.format("-c", "-x"), edit.format("-x", "-c")):
+        code, _, skipped = onehost_check(cloud, host.address)
+    assert code == 0
+    assert skipped.startswith("Not checked: the firewall rules, because sudo refuses nft -c. Run")
 
 
 def test_qemu_conf_is_read_as_libvirt_reads_it(cloud: Cloud, host: Host) -> None:

@@ -39,9 +39,9 @@ HOSTS = (
     ),
     Part(
         "old-hosts",
-        "Debian 11: its nftables filters real packets, and its libvirt runs, changes and moves "
-        "guests",
-        ("tests/cloud/test_packet_filter.py::*old-",),
+        "Debian 11: its nftables filters real packets, its libvirt runs, changes and moves guests,"
+        " and both checks name what it would refuse",
+        (*files("tests/cloud", "old_hosts survey"), "tests/cloud/test_packet_filter.py::*old-"),
         needs=("host lab", "Debian 11 hosts", "UEFI guest"),
         workers_per_cpu=1,
         inputs=(*GUESTS, "networks", "host-checks"),

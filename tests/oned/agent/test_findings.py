@@ -3,9 +3,9 @@
 import pytest
 
 from oned.agent.facets.bridges import Interface
-from oned.agent.facets.health import Account, Setup
+from oned.agent.facets.health import Account, Libvirt, Setup
 from oned.agent.findings import networks, readiness, setup
-from oned.agent.linux import fence_agents, programs
+from oned.agent.linux import fence_agents, probes, programs
 from oned.agent.protocol import tpm_setup
 from oned.cli.programs.onehost.script import build_script
 
@@ -75,3 +75,17 @@ def test_enforcing_selinux_is_named_with_the_commands_of_the_script():
     (finding,) = setup.hypervisor(facts._replace(is_selinux_enforcing=True), "kvm", "/")
     for command in finding.partition("Run on the host: sudo ")[2].split(" && sudo "):
         assert command in build_script("ssh-ed25519 AAAA")
+
+
+@pytest.mark.parametrize(
+    ("rule", "is_named"),
+    [("/srv/** rwk,", True), ("/srv/one/101/** rwk,", True), ("/srv/other/** rwk,", False)],
+)
+def test_an_apparmor_rule_counts_where_the_datastores_are_linked(tmp_path, rule, is_named):
+    (tmp_path / "101").symlink_to("/srv/one/101")
+    capabilities = "<c><host><secmodel><model>apparmor</model></secmodel></host></c>"
+    account = Account("oneadmin", "oneadmin", 1, 1, frozenset(), frozenset())
+    daemon = Libvirt(capabilities, "", "libvirtd")
+    facts = Setup(account, "node", daemon, None, has_apparmor=True, guest_rules={"file": rule})
+    found = setup.hypervisor(facts, "kvm", str(tmp_path), probes.places(str(tmp_path)))
+    assert ["opens all disks to each guest" in it for it in found] == [True] * is_named

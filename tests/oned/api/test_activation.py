@@ -3,6 +3,8 @@
 import json
 import re
 import shlex
+import subprocess
+import zlib
 from base64 import b64encode
 from xml.etree import ElementTree as ET
 
@@ -26,6 +28,15 @@ from oned.template import Template
 
 OPTIONS = 'FRONT_ENDS = "old"'
 FINDINGS = {"definition": [], "thin": [], "reserved": {}}
+TPM = "<tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm>"
+VMDK = "<disk><driver type='vmdk'/><target dev='vda'/></disk>"
+NO_SPICE = "error: unsupported configuration: spice graphics are not supported with this QEMU"
+
+
+def defined(devices, vm=0, is_running=True):
+    """Return the line in which a machine reports the domain of a VM."""
+    xml = f"<domain><devices>{devices}</devices></domain>"
+    return f"definition {vm} {is_running:d} {b64encode(zlib.compress(xml.encode())).decode()}"
 
 
 def convert(old, folder, use):
@@ -115,6 +126,13 @@ async def test_hooks_are_triggered_only_after_the_activation(outputs, database, 
         ("old", None, "old cannot be checked. No route to host. If it is off, add: --skip old"),
         ("node1", "0 0\nprocess 9 ruby /var/tmp/one/im/kvm.d/monitord-client.rb kvm", "kill 9"),
         ("node1", "0 0\nmissing nft", "node1 cannot use nft"),
+        ("node1", "0 0\nmissing br_netfilter", "node1 cannot use br_netfilter"),
+        ("node1", "0 0\nnft x:1:2: Error: no way a b ^^", "security groups (no way a b)"),
+        ("node1", "0 0\nselinux enforcing", "node1: SELinux is enforcing"),
+        ("node1", f"0 0\n{defined(TPM)}", "VM 0: libvirt has the state of this guest's TPM"),
+        ("node1", f"0 0\n{defined(VMDK)}", "VM 0: The guest uses disk.0 as vmdk"),
+        ("old", defined(VMDK, vm=1, is_running=False), "VM 1: The guest uses disk.0 as vmdk"),
+        ("node1", f"0 0\n{defined('')}\nrefusal 0 {NO_SPICE}", "VM 0 would not boot again on"),
         ("node1", "0 0\ndomain one-1", "VM 1 runs on node1, where it should not"),
         ("node1", "0 0\ndomain one-4", "VM 4 runs on node1, where it should not"),
         ("node1", "", "node1 has no directory /var/lib/one//datastores/0/0"),
@@ -129,6 +147,35 @@ async def test_a_problem_prevents_the_activation(outputs, server, typed, *, host
         code, _, errors = await typed("onezone", "activate", 0, "--front-end", "old", *options)
         assert (code != 0, problem in errors) == (True, True), errors
     assert server.changes.services.phase is Phase.INACTIVE
+
+
+@pytest.mark.parametrize(
+    ("output", "note"),
+    [
+        (defined("<watchdog/>"), "Note: VM 0: Its next boot lacks these devices: watchdog."),
+        (f"{defined('')}\nrefusal 0 error: odd", "Note: VM 0 may not boot again on node1: odd."),
+        (defined(TPM, is_running=False), "can be activated"),
+        ("definition 0 1 damaged\ndefinition 99 1 x\ndefinition", "can be activated"),
+    ],
+)
+async def test_a_rehearsal_only_notes_what_is_no_certain_failure(
+    outputs, database, typed, output, note
+):
+    outputs["node1"] += f"\n{output}"
+    applied = database.applied
+    code, shown, errors = await typed("onezone", "activate", 0, "--front-end", "old", "--check")
+    assert (code, note in shown, errors) == (0, True, ""), shown
+    assert database.applied == applied
+
+
+async def test_a_rule_set_that_cannot_be_rendered_is_reported():
+    async def shell(_host, script):
+        return subprocess.check_output(["sh"], input=script, text=True)  # noqa: ASYNC221
+
+    port = {"bridge": "a'b", "groups": [], "macs": [], "ips": []}
+    rulesets = {"node1": {"ports": {"one-0-0": port}, "groups": {}, "networks": {}}}
+    result = await activator.survey(shell, {"scripts": {"node1": "rules"}, "rulesets": rulesets})
+    assert result["details"]["outputs"]["node1"].startswith("""nft "a'b" is not an interface""")
 
 
 @pytest.fixture

@@ -41,6 +41,8 @@ ADDED = {
         "GUEST_CPU_FEATURES",
         "CPU_VENDOR",
         "CPU_SIGNATURE",
+        "GUEST_OPTIONS",
+        "LIBVIRT_VERSION",
         "SECURITY_GROUP_RULE",
         "SHARED",
     ),

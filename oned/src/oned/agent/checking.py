@@ -77,7 +77,9 @@ class _Checking:
             *(_findings(self._datastore(need), f"Datastore {need['id']}: ") for need in datastores),
             *(_findings(health.require_login(host), f"{why}: ") for host, why in logins.items()),
             *(_findings(health.require_fence_agent(agent), _NO_FENCING) for agent in agents),
-            _findings(network.diagnose(self._system, networks), name="its networks"),
+            _findings(
+                network.diagnose(self._system, networks, checked["skipped"]), name="its networks"
+            ),
         ]
         if query.get("role", "storage") != "storage":
             parts.append(_findings(self._tpm(query["location"]), name="swtpm"))
@@ -99,8 +101,8 @@ class _Checking:
     async def _setup(self) -> list[str]:
         """Return the findings about the host's programs and libvirt configuration.
 
-        On a hypervisor, also read its migration ports, and add its identity, its firmware and the
-        skipped checks to the result.
+        On a hypervisor, also try the query's domains, read its migration ports, and add its
+        identity, its firmware and the skipped checks to the result.
         """
         role = self._query.get("role")
         findings = list[str]()
@@ -118,8 +120,28 @@ class _Checking:
             self._found["identity"] = setup.identity(facts.hostname, facts.libvirt)
             self._found["firmware"] = dict(facts.firmware)
         if role:
-            findings += setup.hypervisor(facts, role, self._query["location"])
+            location = self._query["location"]
+            linked = await self._linked(location) if facts.has_apparmor else []
+            findings += setup.hypervisor(facts, role, location, linked)
             self._found["skipped"] += setup.skipped(facts)
+        return findings + (await self._domains() if facts.libvirt else [])
+
+    async def _linked(self, location: str) -> list[str]:
+        """Return where the datastores in ``location`` really are; nothing if that is unreadable."""
+        with suppress(Failed, Stalled):  # The report names the cause.
+            return await self._mounts.read(self._health.linked, location, SPACE_SECONDS)
+        return []
+
+    async def _domains(self) -> list[str]:
+        """Give the query's domains to libvirt, and return a finding for each that it refuses."""
+        findings = []
+        for number, trial in enumerate(self._query.get("domains", ())):
+            try:
+                await self._health.require_domain(trial)
+            except Failed as error:
+                findings.append(f"VMs with {trial['name']} would not start: {error}")
+                if not number:
+                    break
         return findings
 
     async def _tpm(self, location: str) -> list[str]:

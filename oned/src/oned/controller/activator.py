@@ -12,11 +12,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from shlex import quote
 from typing import Any, TypeAlias, cast
 
 import structlog
 
+from oned.agent.errors import Failed
+from oned.agent.formats import nftables
 from oned.agent.protocol import Query, Result, Token
+from oned.agent.protocol.rulesets import Ruleset
 from oned.controller.drivers.interface import Connection, Driver, TokenRejected, Unreachable
 from oned.errors import OnedError, describe
 from oned.model import activation, takeover
@@ -61,7 +65,7 @@ async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: fl
 
     The result's details have three mappings: ``outputs`` and ``errors`` by machine name, and
     ``servers``, with the answer of each endpoint URL that answered. ``factor`` multiplies the
-    scripts' timeout.
+    scripts' timeout. A machine with an entry in ``rulesets`` gets the shell function ``rules``.
     """
     arguments = cast("dict[str, Any]", query)
     endpoints = arguments.get("endpoints", ())
@@ -70,6 +74,8 @@ async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: fl
 
     async def ask(host: str, script: str) -> None:
         """Run one script, and add its output to ``outputs``, or its failure to ``errors``."""
+        if ruleset := arguments.get("rulesets", {}).get(host):
+            script = _rules(ruleset) + script
         try:
             async with asyncio.timeout(SURVEY_SECONDS * factor):
                 outputs[host] = await shell(host, script)
@@ -84,6 +90,17 @@ async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: fl
     return Result(
         outcome="done", details={"outputs": outputs, "errors": errors, "servers": servers}
     )
+
+
+def _rules(ruleset: Ruleset) -> str:
+    """Return the shell function ``rules``, which prints the nft script of a rule set.
+
+    If that cannot be rendered, the lines report the reason as the survey reports nft's errors.
+    """
+    try:
+        return f"rules() {{ cat <<'END'\n{nftables.trial(ruleset)}END\n}}\n"
+    except Failed as error:
+        return f"rules() {{ :; }}\nprintf 'nft %s\\n' {quote(str(error))}\n"
 
 
 async def settle_copy(changes: Changes) -> None:

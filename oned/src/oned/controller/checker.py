@@ -29,7 +29,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.tables.orders import SSH, Target
 from oned.model.tables.row_changes import RowChange
-from oned.resources.checks import needs
+from oned.resources.checks import guests, needs
 from oned.resources.checks.methods import Outcome, Request
 from oned.resources.checks.plans import Plan, Planner
 from oned.resources.clusters import Cluster
@@ -296,8 +296,9 @@ class Checker:
         fence device will be tested too.
         """
         peers = [it.name for it in plan.peers if not self._is_down(call, it.oid)]
-        is_idle = not call.load(Host, oid).vms
-        examination = Examination(self._ask, self._shown_time, plan, peers, is_idle)
+        host = call.load(Host, oid)
+        plan = plan._replace(subjects={**plan.subjects, "domains": guests.trials(call, host)})
+        examination = Examination(self._ask, self._shown_time, plan, peers, not host.vms)
         examination.on_request += on_request or ()
         if on_request is not None and plan.host and plan.host.fence_agent:
             try:

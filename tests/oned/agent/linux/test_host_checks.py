@@ -111,6 +111,14 @@ def test_the_advice_names_the_libvirt_daemon_in_use(tmp_path):
         assert libvirt.daemon_unit(str(tmp_path)) == unit
 
 
+def test_the_advice_never_names_a_masked_daemon(tmp_path):
+    """one-deploy masks virtqemud, which leaves its program and the links that enabled it."""
+    for path in ("usr/sbin/virtqemud", "etc/systemd/system/sockets.target.wants/virtqemud.socket"):
+        (tmp_path / path).mkdir(parents=True)
+    (tmp_path / "etc/systemd/system/virtqemud.service").symlink_to(os.devnull)
+    assert libvirt.daemon_unit(str(tmp_path)) == "libvirtd"
+
+
 @pytest.mark.integration
 async def test_programs_get_their_input_without_memfd_create(monkeypatch):
     monkeypatch.delattr(os, "memfd_create", raising=False)

@@ -28,6 +28,8 @@ from oned.agent.protocol.adoption import (
     AdoptVm,
     Findings,
     is_device,
+    obstacle,
+    used_formats,
 )
 from oned.agent.protocol.devices import TPM_STATE
 from oned.agent.protocol.system_snapshots import description_file
@@ -65,7 +67,7 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
         definition = await _definition(attempt, machine, uuid)
         work = _with_formats(work, definition, findings, is_running=uuid is not None)
         findings["definition"] = re.findall("<[^<]*", definition)
-        await _adopt_tpm(attempt, machine, definition, is_running=uuid is not None)
+        await _adopt_tpm(attempt, machine)
         await _adopt_files(attempt, work, uuid, findings)
         await _adopt_system_snapshots(attempt, work, uuid)
     if uuid:
@@ -125,24 +127,25 @@ def _with_formats(
     file is never probed, because a guest can write any header into a raw disk.
 
     Raises:
-        Failed: a corrected format is neither raw nor qcow2, or the order comes from an older
-            release that cannot record corrections.
+        Failed: the domain has an ``obstacle``, or the order comes from an older release that
+            cannot record corrections.
     """
     disks = dict(work["disks"])
-    formats = {}
-    for node in ET.fromstring(definition or "<domain/>").iterfind("devices/disk"):  # noqa: S314
-        device = "".join(it.get("dev", "") for it in node.iterfind("target"))
-        used = "".join(it.get("type", "") for it in node.iterfind("driver"))
-        disk = disks.get(device)
-        if disk is None or not storage.is_file(disk) or used in ("", disk["format"]):
-            continue
-        if is_running or device in work.get("as_defined", ()):
+    defined = {
+        device: disk
+        for device, disk in disks.items()
+        if storage.is_file(disk) and (is_running or device in work.get("as_defined", ()))
+    }
+    domain = ET.fromstring(definition or "<domain/>")  # noqa: S314
+    if problem := obstacle(domain, work["machine"], defined, is_running=is_running):
+        raise Failed(problem)
+    formats = used_formats(domain, defined)
+    for device, used in formats.items():
+        if "as_defined" not in work:
+            disk = disks[device]
             problem = f"The guest uses {disk['name']} as {used}, not as {disk['format']}"
-            if used not in ("raw", "qcow2"):
-                raise Failed(f"{problem}. Shut it down, and convert the file with qemu-img")
-            if "as_defined" not in work:
-                raise Failed(f"{problem}. Finish the zone's upgrade first")
-            disks[device], formats[device] = {**disk, "format": used}, used
+            raise Failed(f"{problem}. Finish the zone's upgrade first")
+        disks[device] = {**disks[device], "format": used}
     findings["formats"] = formats
     return {**work, "disks": disks}
 
@@ -214,17 +217,8 @@ async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> s
     return ""
 
 
-async def _adopt_tpm(attempt: Attempt, machine: Machine, xml: str, *, is_running: bool) -> None:
-    """Copy OpenNebula's backup of the TPM state to our path, unless there is a state already.
-
-    Raises ``Failed`` if the guest is running with a TPM.
-    """
-    if is_running and "<tpm " in xml:
-        raise Failed(
-            "libvirt has the state of this guest's TPM, and deletes it when the guest stops. Run on"
-            f" the host: sudo /var/tmp/one/vtpm_setup backup {machine['uuid']}"
-            f" {machine['directory']}; then shut the guest down from inside"
-        )
+async def _adopt_tpm(attempt: Attempt, machine: Machine) -> None:
+    """Copy OpenNebula's backup of the TPM state to our path, unless there is a state already."""
     system = attempt.system
     path = f"{machine['directory']}/{TPM_STATE}"
     if not await system.exists(path):

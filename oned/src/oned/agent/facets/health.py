@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from oned.agent.formats.nft_listing import Table
-from oned.agent.protocol.checks import FenceDevice, Stamp
+from oned.agent.protocol.checks import FenceDevice, Stamp, Trial
 from oned.agent.system import Facet
 
 
@@ -95,6 +95,9 @@ class Health(Protocol):
     async def directory(self, path: str) -> Directory:
         """Return the facts about access to a directory, or to its nearest existing parent."""
 
+    async def linked(self, location: str) -> list[str]:
+        """Return the real path of the datastores' directory, and those of its entries."""
+
     async def stamp(self, path: str) -> Stamp:
         """Return a directory's change time and whether it is mounted.
 
@@ -103,8 +106,14 @@ class Health(Protocol):
 
     async def require_program(self, program: str) -> None: ...
 
-    async def require_tool(self, program: str) -> None:
-        """Check that the agent can run a network tool as root, with a command that only reads."""
+    async def require_tool(self, program: str) -> str | None:
+        """Check that the agent can use a network tool as root, with commands that change nothing.
+
+        Returns what could not be checked, if anything.
+        """
+
+    async def require_domain(self, trial: Trial) -> None:
+        """Check that libvirt accepts a domain, without starting it."""
 
     async def firewall(self) -> Firewall:
         """Return the host's nftables tables, except OneZone's, and the IP versions that they filter

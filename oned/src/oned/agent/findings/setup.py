@@ -6,7 +6,7 @@ A *finding* is a message that describes a problem and its fix.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from posixpath import dirname
 from xml.etree import ElementTree as ET
 
@@ -38,23 +38,20 @@ def programs(versions: Mapping[str, str]) -> Iterator[str]:
             yield f"{program} is not from {PROGRAMS[program]}, so copies may fail. Install that"
 
 
-def hypervisor(setup: Setup, role: str, location: str) -> Iterator[str]:
+def hypervisor(setup: Setup, role: str, location: str, linked: Sequence[str] = ()) -> Iterator[str]:
     """Yield the findings about a host that runs VMs.
 
-    ``role`` is its VM_MAD, and ``location`` the directory of its datastores.
+    ``role`` is its VM_MAD, and ``location`` the directory of its datastores. ``linked`` has the
+    directories to which links among them lead.
     """
     yield from _groups(setup.account, role)
     if setup.is_selinux_enforcing:
-        fix = " && ".join(f"sudo {command}" for command in requirements.MAKE_PERMISSIVE)
-        yield (
-            "SELinux is enforcing, and OneZone has no policy for it. In permissive mode, nothing"
-            f" confines a guest that escapes from QEMU. Run on the host: {fix}"
-        )
+        yield requirements.SELINUX_ENFORCES
     if setup.libvirt:
         if (version := libvirt_version(setup.libvirt.versions)) and version < LIBVIRT_MIN:
             yield _too_old("libvirt", version, LIBVIRT_MIN)
         yield from _ownership(setup, setup.libvirt)
-        yield from _confinement(setup, setup.libvirt, location)
+        yield from _confinement(setup, setup.libvirt, [location, *linked])
 
 
 def skipped(setup: Setup) -> Iterator[str]:
@@ -151,10 +148,10 @@ def _ownership(setup: Setup, libvirt: Libvirt) -> Iterator[str]:
         )
 
 
-def _confinement(setup: Setup, libvirt: Libvirt, location: str) -> Iterator[str]:
+def _confinement(setup: Setup, libvirt: Libvirt, places: Sequence[str]) -> Iterator[str]:
     """Yield findings if AppArmor is active but does not confine guests, or has harmful rules.
 
-    A rule is harmful if it grants or denies all guests the datastores in ``location``.
+    A rule is harmful if it grants or denies all guests the datastores in one of ``places``.
     """
     if not setup.has_apparmor:
         return
@@ -167,7 +164,7 @@ def _confinement(setup: Setup, libvirt: Libvirt, location: str) -> Iterator[str]
         return
     for path, text in setup.guest_rules.items():
         for number, line in enumerate(text.splitlines(), 1):
-            if effect := _effect(line, location):
+            if effect := next(filter(None, (_effect(line, it) for it in places)), ""):
                 yield (
                     f"The AppArmor rule in line {number} of {path} {effect}. Only VMs that"
                     " OpenNebula started need a rule there, until they are adopted."
@@ -179,7 +176,7 @@ def _effect(rule: str, location: str) -> str:
     """Return a phrase for a finding if an AppArmor rule grants or denies guests an entire
     datastore, or else "".
 
-    ``location`` is the directory of the datastores.
+    ``location`` is the directory of one datastore, or of all.
     """
     words = rule.partition("#")[0].replace('"', "").split()
     tree, stars, rest = next((it for it in words if it.startswith("/")), "").partition("**")

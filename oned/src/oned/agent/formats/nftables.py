@@ -7,7 +7,7 @@ replies. Without br_netfilter, replies are lost but nothing is opened.
 Packets in a connection's original direction always go through the rules. A change therefore cuts
 exactly the connections that it no longer allows.
 
-The script must load with nftables 0.9.8.
+The script must load with every version from ``rulesets.NFTABLES_MIN``.
 """
 
 from __future__ import annotations
@@ -151,6 +151,26 @@ def render(ruleset: Ruleset, zones: Mapping[str, int]) -> str:
         + _block(f"table {TABLES[0]}", [*bridge, _BRIDGE_CHAINS])
         + _block(f"table {TABLES[1]}", [*inet, _INET_CHAINS])
     )
+
+
+def sample() -> Ruleset:
+    """Return a rule set with both spoofing filters, and each kind of rule in both directions."""
+    ranges = {4: ["192.0.2.1", "192.0.2.9"], 6: ["2001:db8::1", "2001:db8::9"]}
+    rules = [
+        Rule(is_inbound=is_inbound, protocol=name, spans=spans, addresses=bounds, network=network)
+        for name, (versions, _, field) in _PROTOCOLS.items()
+        for is_inbound in (True, False)
+        for spans in ([], [[0, 0], [3, 4]] if field else [])
+        for bounds, network in (([], ""), ([], "0"), *((ranges[it], "") for it in versions))
+    ]
+    ips = [first for first, _ in ranges.values()]
+    port = Port(bridge="trial", groups=["0"], macs=["02:00:c0:00:02:01"], ips=ips)
+    return Ruleset(ports={"trial-0": port}, groups={"0": rules}, networks={"0": [*ranges.values()]})
+
+
+def trial(ruleset: Ruleset) -> str:
+    """Return the script of a rule set for ``nft -c``, which needs no real conntrack zones."""
+    return render(ruleset, {port["bridge"]: 1 for port in ruleset["ports"].values()})
 
 
 def _sources(ports: Mapping[str, Port]) -> Iterator[str]:

@@ -14,20 +14,12 @@ from xml.etree import ElementTree as ET
 from oned.agent.errors import Failed
 from oned.agent.facets.compatibility import Compatibility
 from oned.agent.linux import files, libvirt, migrations, remote
+from oned.agent.protocol.capabilities import NOT_ARRIVED, REFUSAL
 from oned.agent.protocol.migration import Candidate
 
 _ANSWER_SECONDS = 30
 _STDIN = "/proc/self/fd/0"
 _VIRSH = ("virsh", "--quiet", "--connect=qemu:///system")
-_REFUSAL = re.compile(
-    "unsupported configuration|incompatible|not compatible|[Uu]nknown CPU|Cannot check QEMU binary"
-    "|not supported by emulator|does not support machine type|Unable to find .*firmware"
-)
-_NOT_ARRIVED = (
-    *("disk", "filesystem", "interface", "hostdev"),
-    *("tpm", "channel", "serial", "console"),
-)
-"""Devices whose files, sockets or host addresses exist only once the VM is here."""
 
 
 class _Compatibility:
@@ -51,7 +43,7 @@ class _Compatibility:
                 await libvirt.change(*arguments, text=text, seconds=_ANSWER_SECONDS)
             except Failed as error:
                 # An answer that even the guest's own host gives says nothing about this one.
-                if _REFUSAL.search(str(error)) and (
+                if re.search(REFUSAL, str(error)) and (
                     not source or await _accepts(source, arguments, text)
                 ):
                     return str(error).rpartition("error: ")[2]
@@ -94,7 +86,7 @@ def _with_cpu(xml: str, other: str) -> str:
 def _questions(domain: ET.Element) -> Iterator[tuple[list[str], str]]:
     """Yield the virsh commands that must succeed for a domain, each with its input.
 
-    The devices in ``_NOT_ARRIVED`` are removed from ``domain``.
+    The devices in ``NOT_ARRIVED`` are removed from ``domain``.
     """
     platform = [f"--virttype={domain.get('type')}"]
     for name in ("arch", "machine"):
@@ -107,7 +99,7 @@ def _questions(domain: ET.Element) -> Iterator[tuple[list[str], str]]:
         text = ET.tostring(cpu, encoding="unicode")
         yield ["hypervisor-cpu-compare", _STDIN, "--error", *platform], text
     for devices in domain.iterfind("devices"):
-        devices[:] = [device for device in devices if device.tag not in _NOT_ARRIVED]
+        devices[:] = [device for device in devices if device.tag not in NOT_ARRIVED]
     yield ["domxml-to-native", "qemu-argv", _STDIN], ET.tostring(domain, encoding="unicode")
 
 

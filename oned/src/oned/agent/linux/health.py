@@ -12,7 +12,7 @@ import os
 import pwd
 import socket
 import stat
-from collections.abc import Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cache
 from glob import glob
@@ -31,22 +31,25 @@ from oned.agent.linux import (
     guest_support,
     libvirt,
     packet_filter,
+    probes,
     programs,
     remote,
     switch_filter,
+    uefi,
     volumes,
 )
-from oned.agent.protocol.checks import LISTEN_SECONDS, Stamp
+from oned.agent.protocol.checks import LISTEN_SECONDS, Stamp, Trial
 
 _SECONDS = 30
 _CONNECT_SECONDS = 5
+_STDIN = "/proc/self/fd/0"
 _GUEST_RULES = (
     "/etc/apparmor.d/abstractions/libvirt-qemu",
     "/etc/apparmor.d/abstractions/libvirt-qemu.d/*",
     "/etc/apparmor.d/local/abstractions/libvirt-qemu",
     "/etc/apparmor.d/libvirt/TEMPLATE.qemu",
 )
-_TOOLS = {
+_TOOLS: dict[str, Callable[[], Awaitable[str | None]]] = {
     "ip": bridges.require_links,
     "ovs-vsctl": bridges.require_switch,
     "ovs-ofctl": switch_filter.require,
@@ -101,6 +104,10 @@ class _Health:
         """Return the facts about access to a directory, or to its nearest existing parent."""
         return await files.in_thread(inspect_directory, path)
 
+    async def linked(self, location: str) -> list[str]:
+        """Return the real path of the datastores' directory, and those of its entries."""
+        return await files.in_thread(probes.places, location)
+
     async def stamp(self, path: str) -> Stamp:
         """Return a directory's change time, and whether it is mounted or marked as shared.
 
@@ -113,10 +120,23 @@ class _Health:
     async def require_program(self, program: str) -> None:
         programs.find(program)
 
-    async def require_tool(self, program: str) -> None:
-        """Check that the agent can run a network tool as root, with a command that only reads."""
+    async def require_tool(self, program: str) -> str | None:
+        """Check that the agent can use a network tool as root; return what was left unchecked."""
         programs.find(program)
-        await _TOOLS[program]()
+        return await _TOOLS[program]()
+
+    async def require_domain(self, trial: Trial) -> None:
+        """Raise ``Failed`` unless libvirt can derive QEMU's command line from a domain."""
+        xml = await uefi.facet().for_libvirt(trial["xml"])
+        await libvirt.change("domxml-to-native", "qemu-argv", _STDIN, text=xml, seconds=_SECONDS)
+        if trial["validate"]:
+            # The test driver stores nothing. It knows no real domain, but applies the schema first.
+            command = "virsh", "--quiet", "--connect=test:///default", "define", "--validate"
+            try:
+                await programs.run(*command, _STDIN, text=xml, seconds=_SECONDS)
+            except programs.ProgramFailed as error:
+                if "failed to validate" in str(error):
+                    raise Failed(str(error).rpartition("error: ")[2]) from None
 
     async def require_qemu_protocol(self, protocol: str) -> None:
         """Raise ``Failed`` if qemu-img does not know a storage protocol, such as ``rbd``."""

@@ -71,14 +71,19 @@ async def resume_domain(uuid: str, state: str) -> None:
 def daemon_unit(root: str = "") -> str:
     """Return which of the systemd units virtqemud and libvirtd serves QEMU on this host.
 
-    Starting the other one would stop it.
+    Starting the other one would stop it. A masked one may still have its links and its program.
     """
+    units = [
+        unit
+        for unit in ("virtqemud", "libvirtd")
+        if os.path.realpath(f"{root}/etc/systemd/system/{unit}.service") != os.devnull
+    ]
     for pattern in (
         "/run/systemd/units/invocation:{}.s*",  # active
         "/etc/systemd/system/*.wants/{}.s*",  # enabled
         "/usr/sbin/{}",
     ):
-        for unit in ("virtqemud", "libvirtd"):
+        for unit in units:
             if glob(root + pattern.format(unit)):
                 return unit
     return "libvirtd"

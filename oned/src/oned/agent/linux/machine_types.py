@@ -1,8 +1,9 @@
 """The machine types and CPU models that a host offers, as OpenNebula's host attributes.
 
-Sunstone fills the menus of its forms with them. Two are ours: MACHINE_ALIASES, such as
-``pc:pc-i440fx-7.2``, and GUEST_CPU_FEATURES. The latter has the features that the hypervisor can
-give a guest, while KVM_CPU_FEATURES has those of the physical CPU.
+Sunstone fills the menus of its forms with them. Some are ours: LIBVIRT_VERSION, GUEST_OPTIONS (see
+``protocol.capabilities``), MACHINE_ALIASES, such as ``pc:pc-i440fx-7.2``, and GUEST_CPU_FEATURES.
+The last has the features that the hypervisor can give a guest, while KVM_CPU_FEATURES has those of
+the physical CPU.
 """
 
 from __future__ import annotations
@@ -11,7 +12,9 @@ import os
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.findings import setup
 from oned.agent.linux import libvirt
+from oned.agent.protocol.capabilities import ATTRIBUTE, offered
 
 _ANSWER_SECONDS = 2
 """A report waits for this, and must not be late."""
@@ -22,6 +25,7 @@ async def attributes(hypervisor: str) -> dict[str, str]:
     try:
         host = await _ask("capabilities")
         domain = await _ask("domcapabilities", "--virttype", hypervisor)
+        version = setup.libvirt_version(await _ask("version", "--daemon"))
     except (Failed, Unavailable):
         return {}
     cpu = await _expand_cpu(host, "cpu-baseline")
@@ -29,6 +33,7 @@ async def attributes(hypervisor: str) -> dict[str, str]:
     return {
         **parse(host, domain, cpu, os.uname().machine),
         "GUEST_CPU_FEATURES": _features(guest_cpu),
+        "LIBVIRT_VERSION": ".".join(map(str, version)),
     }
 
 
@@ -52,6 +57,7 @@ def parse(host: str, domain: str, cpu: str, architecture: str) -> dict[str, str]
             model.text or "" for model in models if model.get("usable") != "no"
         ),
         "KVM_CPU_FEATURES": _features(cpu),
+        ATTRIBUTE: offered(offers),
     }
 
 

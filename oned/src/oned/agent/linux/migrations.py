@@ -213,9 +213,12 @@ class _Migrations:
     ) -> None:
         """Start to mirror a disk's top layer into an existing file.
 
-        Once the mirror is in sync, the guest's writes wait for both files.
+        Once the mirror is in sync, the guest's writes wait for both files. An old libvirt lacks
+        that mode: its mirror copies the rest when it ends.
         """
-        options = [f"--format={disk_format}", "--reuse-external", "--synchronous-writes"]
+        options = [f"--format={disk_format}", "--reuse-external"]
+        if setup.libvirt_version(await _ask("version", "--daemon")) >= _SYNCHRONOUS_WRITES_LIBVIRT:
+            options.append("--synchronous-writes")
         if _disks(await _domain(uuid))[device].find("backingStore/source") is not None:
             options.append("--shallow")
         await libvirt.change(

@@ -7,6 +7,7 @@ again.
 from __future__ import annotations
 
 import hashlib
+import re
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -19,7 +20,7 @@ from oned.agent.findings import firewalls
 from oned.agent.formats import nft_listing, nftables
 from oned.agent.linux import bridges, programs
 from oned.agent.protocol.requirements import SUDO_NFT
-from oned.agent.protocol.rulesets import Ruleset
+from oned.agent.protocol.rulesets import Ruleset, refusal
 from oned.agent.system import Lock
 
 _SECONDS = 30
@@ -75,10 +76,23 @@ class _Nftables:
         return bridges.exists(name)
 
 
-async def require() -> None:
-    """Raise ``Failed`` unless the agent can run nft with sudo, and br_netfilter is enabled."""
+async def require() -> str | None:
+    """Raise ``Failed`` unless br_netfilter is enabled, and nft would load each kind of rule.
+
+    Returns why the rules were not tried, if sudo lets the agent load rules but not check them.
+    """
     await _nft("list tables\n", None)
     await _require_settings(None)
+    command = "sudo", "-n", programs.find("nft"), "-c", "-f", "-"
+    try:
+        await programs.run(*command, text=nftables.trial(nftables.sample()), seconds=_SECONDS)
+    except programs.ProgramFailed as error:
+        if re.match("sudo:|Sorry", str(error)) and "Error:" not in str(error):
+            return (
+                f"the firewall rules, because sudo refuses nft -c. Run on the host: {SUDO_NFT.fix}"
+            )
+        raise Failed(refusal(str(error))) from error
+    return None
 
 
 async def firewall() -> Firewall:

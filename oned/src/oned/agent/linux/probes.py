@@ -27,6 +27,14 @@ from oned.agent.protocol import Report, Space
 from oned.agent.protocol.inventory import DEVICES_MAX
 from oned.agent.system import Storage
 
+_MACHINE = os.uname().machine
+_EMULATORS = (
+    *(f"/usr/bin/qemu-system-{_MACHINE}", f"/usr/lib/{_MACHINE}-linux-gnu/qemu"),
+    *("/usr/libexec/qemu-kvm", "/usr/lib64/qemu-kvm"),
+    *("/run/libvirtd.pid", "/run/virtqemud.pid"),
+)
+"""QEMU, its modules, and a trace of libvirt's start: the capabilities change with them."""
+
 
 class Probes:
     """Remembers the costly checks once they pass, and the CPU times of the last report."""
@@ -41,11 +49,11 @@ class Probes:
     async def describe(self, hypervisor: str, *, is_first: bool) -> Report:
         """Return a new report on the host, without its space, domains and directories.
 
-        With ``is_first``, libvirt's domain types are read again instead of taken from the cache.
+        With ``is_first``, libvirt's capabilities are read again instead of taken from the cache.
         """
         if is_first:
             self._domain_types = set()
-        if (emulators := programs.stamps(*_emulators())) != self._emulators:
+        if (emulators := programs.stamps(*_EMULATORS)) != self._emulators or is_first:
             self._emulators = emulators
             self._machine_types = {}
         memory = _fields("/proc/meminfo")
@@ -148,12 +156,7 @@ def _check_datastores(directory: str, storage: Storage) -> None:
         storage.problems.extend(full)
     else:
         storage.warnings.extend(readiness.space(directory, free_mb, readiness.LOW_MB))
-    storage.warnings.extend(mount_table.warnings(volumes.read_mount_table(), _places(directory)))
-
-
-def _emulators() -> list[str]:
-    """Return the possible paths of QEMU's programs, whose upgrade changes the machine types."""
-    return [*sorted(glob("/usr/bin/qemu-system-*")), "/usr/libexec/qemu-kvm"]
+    storage.warnings.extend(mount_table.warnings(volumes.read_mount_table(), places(directory)))
 
 
 def _is_closed(device: str) -> bool:
@@ -161,7 +164,7 @@ def _is_closed(device: str) -> bool:
     return os.path.exists(device) and not os.access(device, os.R_OK | os.W_OK)
 
 
-def _places(datastores: str) -> list[str]:
+def places(datastores: str) -> list[str]:
     """Return the real path of the datastores' directory, and the paths of its entries.
 
     Links among the entries are followed only once, since a mount may hang.

@@ -95,10 +95,13 @@ async def restore_limits(attempt: Attempt, machine: Machine) -> None:
         await attempt.say(f"{machine['domain']} keeps its former bandwidth limits: {error}")
 
 
-async def diagnose(system: System, needs: Iterable[NetworkNeed]) -> list[str]:
+async def diagnose(
+    system: System, needs: Iterable[NetworkNeed], skipped: list[str] | None = None
+) -> list[str]:
     """Return a message for each problem that this host has with these networks.
 
-    Networks with the same problem share one message.
+    Networks with the same problem share one message. What cannot be checked is added to
+    ``skipped``.
     """
     survey = Survey(system)
     affected: dict[str, dict[int, None]] = {}
@@ -110,6 +113,8 @@ async def diagnose(system: System, needs: Iterable[NetworkNeed]) -> list[str]:
         for fault in faults:
             affected.setdefault(fault, {})[need["id"]] = None
         await asyncio.sleep(0)  # Most facts are read without a pause, and pings need an answer.
+    if skipped is not None:
+        skipped += survey.skipped
     return [f"{networks.named(list(ids))}: {fault}" for fault, ids in affected.items()]
 
 

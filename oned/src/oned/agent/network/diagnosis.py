@@ -21,6 +21,7 @@ class Survey:
     """Serves one check, and runs each program once, however many networks need it."""
 
     def __init__(self, system: System) -> None:
+        self.skipped: list[str] = []
         self._host = system.facet(BRIDGES)
         self._health = system.facet(HEALTH)
         self._tools: dict[str, list[str]] = {}
@@ -38,7 +39,8 @@ class Survey:
             if program not in self._tools:
                 self._tools[program] = []
                 try:
-                    await self._health.require_tool(program)
+                    if unchecked := await self._health.require_tool(program):
+                        self.skipped.append(unchecked)
                 except (Failed, Unavailable) as error:
                     self._tools[program] = [str(error)]
         return [finding for it in programs for finding in self._tools[it]]

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
+from collections.abc import Mapping
+from typing import Any, Literal, TypedDict
 
 from oned.agent.protocol import Disk, Location, Machine, Work
 
@@ -65,6 +66,42 @@ class AdoptImage(TypedDict):
     image: Location
     snapshots: list[int] | None
     front_ends: list[str]
+
+
+def used_formats(domain: Any, files: Mapping[str, Disk]) -> dict[str, str]:
+    """Return the format in the root element ``domain`` of each of ``files`` that has another.
+
+    Both mappings are keyed by device.
+    """
+    formats = {}
+    for node in domain.iterfind("devices/disk"):
+        device = "".join(it.get("dev", "") for it in node.iterfind("target"))
+        used = "".join(it.get("type", "") for it in node.iterfind("driver"))
+        if device in files and used not in ("", files[device]["format"]):
+            formats[device] = used
+    return formats
+
+
+def obstacle(domain: Any, machine: Machine, files: Mapping[str, Disk], *, is_running: bool) -> str:
+    """Return why a guest with the root element ``domain`` cannot be adopted, with the fix, or "".
+
+    ``files`` are the disks that take their format from the domain, by device. Every refusal that
+    depends on the domain belongs here, because the survey before the activation calls this too.
+    """
+    for device, used in used_formats(domain, files).items():
+        if used not in ("raw", "qcow2"):
+            disk = files[device]
+            return (
+                f"The guest uses {disk['name']} as {used}, not as {disk['format']}. Shut it down,"
+                " and convert the file with qemu-img"
+            )
+    if is_running and domain.find("devices/tpm") is not None:
+        return (
+            "libvirt has the state of this guest's TPM, and deletes it when the guest stops. Run on"
+            f" the host: sudo /var/tmp/one/vtpm_setup backup {machine['uuid']}"
+            f" {machine['directory']}; then shut the guest down from inside"
+        )
+    return ""
 
 
 def is_device(path: str) -> bool:

@@ -61,12 +61,24 @@ class FenceDevice(TypedDict):
     options: dict[str, str]
 
 
+class Trial(TypedDict):
+    """A domain that libvirt must accept, and with ``validate`` its schema too. It is not started.
+
+    ``name`` completes "VMs with".
+    """
+
+    name: str
+    xml: str
+    validate: bool
+
+
 class Subjects(TypedDict, total=False):
     """What to check. Nothing but the ports of ``listen`` outlasts the query.
 
     Attributes:
         role: its VM_MAD, or ``storage`` for a host that runs no VMs.
         location: the directory of its datastores.
+        domains: those to try. If the first fails, the others are left out.
         logins: the hosts that it has to log in to, each with the purpose.
         fence_agents: those that it runs for other hosts.
         stamps: the ``Measure`` of each shared datastore to identify.
@@ -79,6 +91,7 @@ class Subjects(TypedDict, total=False):
     location: str
     datastores: list[DatastoreNeed]
     networks: list[NetworkNeed]
+    domains: list[Trial]
     logins: dict[str, str]
     fence_agents: list[str]
     stamps: list[dict[str, Any]]

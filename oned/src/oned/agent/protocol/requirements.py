@@ -74,7 +74,7 @@ class SudoRule(NamedTuple):
 
 
 SUDO_IP = SudoRule("ip", "/usr/sbin/ip link *, /usr/bin/ip link *", "bridges, VLANs and VXLANs")
-SUDO_NFT = SudoRule("nft", "/usr/sbin/nft -f -", "security groups")
+SUDO_NFT = SudoRule("nft", "/usr/sbin/nft -f -, /usr/sbin/nft -c -f -", "security groups")
 SUDO_OVS = SudoRule("ovs", "/usr/bin/ovs-vsctl -t 20 -- *", "Open vSwitch")
 SUDO_OFCTL = SudoRule("ofctl", "/usr/bin/ovs-ofctl", "security groups on Open vSwitch")
 SUDO_RULES = (SUDO_IP, SUDO_NFT, SUDO_OVS, SUDO_OFCTL)
@@ -89,6 +89,11 @@ MAKE_PERMISSIVE = (
     "sed -i --follow-symlinks 's/^SELINUX=enforcing/SELINUX=permissive/' /etc/selinux/config",
 )
 """The commands that stop SELinux from enforcing. There is no policy for a hypervisor's files."""
+SELINUX_ENFORCES = (
+    "SELinux is enforcing, and OneZone has no policy for it. In permissive mode, nothing confines a"
+    " guest that escapes from QEMU. Run on the host: "
+    + " && ".join(f"sudo {command}" for command in MAKE_PERMISSIVE)
+)
 
 
 def qemu_settings(user: str, group: str, uid: object, gid: object) -> dict[str, tuple[str, ...]]:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from typing import Literal, TypedDict
 
 CHECK_SECONDS = 30.0
 """The interval between checks that a host still has its rules."""
+NFTABLES_MIN = "0.9.8"
 
 
 class Rule(TypedDict):
@@ -66,3 +68,12 @@ class Enforce(_EnforceOptions):
     query: Literal["enforce"]
     serial: int
     ruleset: Ruleset
+
+
+def refusal(errors: str) -> str:
+    """Return the finding for the errors of ``nft -c``, which may be joined into one line."""
+    first = re.search(r"Error: (.*?)(?: \^| \S*Error: |$)", errors)
+    return (
+        f"nft refuses the rules of security groups ({first[1] if first else errors:.200})."
+        f" They need nftables {NFTABLES_MIN} or later, and the kernel's modules for conntrack"
+    )

@@ -4,6 +4,7 @@ A *finding* is a message about a misconfiguration. A host's *peers* are the few 
 cluster with which it is compared. Begin with ``plans``.
 
 - ``needs``: what a network or a datastore requires on a host.
+- ``guests``: the features of VMs that a host lacks, and the domains that it must accept.
 - ``plans``: what to check on each host, and with which peers.
 - ``comparison``: the findings that involve two machines: clock, storage, migration and fencing.
 - ``methods``: the API.

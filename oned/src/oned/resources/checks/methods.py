@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TypedDict, cast
 
 from oned.agent.protocol import Query
@@ -13,6 +14,7 @@ from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.common import verbs
 from oned.model.pools import objects, xml
 from oned.model.tables.orders import DUMMY, SSH, Target
+from oned.resources.checks import guests
 from oned.resources.hosts.findings import FINDINGS
 from oned.resources.hosts.model import OFFLINE, Host
 
@@ -63,12 +65,15 @@ def _check(call: Call, oid: int, name: str) -> str:
             f"Host [{oid}] is offline, so the zone does not contact it. To check it without"
             f" giving it VMs, run: onehost disable {oid}"
         )
+    notes = []
     if host.target and host.target.driver != DUMMY:
         skipped = _ask(call, oid, "")["skipped"]
+        notes = guests.limits(call, host)
     else:
         skipped = [f"anything, because its VM_MAD is {host.vm_mad}"]
     errors, warnings = (host.template.get(it).splitlines() for it in ("ERROR", "WARNING"))
-    return _document(oid, host.name, Outcome(errors=errors, warnings=warnings, skipped=skipped))
+    outcome = Outcome(errors=errors, warnings=warnings, skipped=skipped)
+    return _document(oid, host.name, outcome, notes)
 
 
 def _ask(call: Call, oid: int, name: str) -> Outcome:
@@ -84,15 +89,19 @@ def _ask(call: Call, oid: int, name: str) -> Outcome:
     return cast("Outcome", result["details"])
 
 
-def _document(oid: int, name: str, outcome: Outcome) -> str:
-    """Render a check's outcome as ``HOST_CHECK`` XML."""
+def _document(oid: int, name: str, outcome: Outcome, notes: Sequence[str] = ()) -> str:
+    """Render a check's outcome as ``HOST_CHECK`` XML. ``notes`` are limits, not problems."""
     findings = "".join(
         xml.record("FINDING", {"SEVERITY": severity, "TEXT": xml.printable(line)})
         for severity, lines in (("ERROR", outcome["errors"]), ("WARNING", outcome["warnings"]))
         for line in lines
     )
-    skipped = "".join(f"<TEXT>{xml.escape(xml.printable(it))}</TEXT>" for it in outcome["skipped"])
     return (
         f"<HOST_CHECK><ID>{oid}</ID><NAME>{xml.escape(name)}</NAME>"
-        f"<FINDINGS>{findings}</FINDINGS><SKIPPED>{skipped}</SKIPPED></HOST_CHECK>"
+        f"<FINDINGS>{findings}</FINDINGS><SKIPPED>{_texts(outcome['skipped'])}</SKIPPED>"
+        f"<NOTES>{_texts(notes)}</NOTES></HOST_CHECK>"
     )
+
+
+def _texts(lines: Sequence[str]) -> str:
+    return "".join(f"<TEXT>{xml.escape(xml.printable(line))}</TEXT>" for line in lines)

@@ -28,6 +28,7 @@ capacity           what a VM takes from its host and its quotas
 network            NICs, with their leases and security groups
 contextualization  CONTEXT: the variables and files that the guest gets
 domain             the VM as libvirt's XML
+software           checks that a host has the VM's emulator, firmware, devices and CPU
 lifecycle          the engine that runs operations, with their placements and orders
 guest              a running guest: its host's reports, commands in it, and tunnels to it
 backups            the settings, rows and images of backups

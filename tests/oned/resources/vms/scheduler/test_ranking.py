@@ -70,6 +70,11 @@ def test_a_negative_reservation_overcommits(zone):
     assert zone.place("", cpu=8) == [2]
 
 
+RHEL = 'GUEST_OPTIONS="graphics:vnc,egl-headless video:vga,cirrus,virtio,none"'
+QXL = "<devices><video><model type='qxl'/></video></devices>"
+NO_LIBVIRT = "No libvirt 9.0 or later, which a TPM needs"
+
+
 @pytest.mark.parametrize(
     ("text", "attribute", "reason"),
     [
@@ -92,6 +97,12 @@ def test_a_negative_reservation_overcommits(zone):
             "UEFI_FIRMWARE=x86_64",
             "No UEFI firmware (x86_64-secure)",
         ),
+        ("TPM=[MODEL=tpm-crb]", "SWTPM=NO LIBVIRT_VERSION=8.0", NO_LIBVIRT),
+        ("GRAPHICS=[TYPE=SPICE]", RHEL, "No graphics type spice"),
+        ("VIDEO=[TYPE=qxl]", RHEL, "No video model qxl"),
+        ("", f"{RHEL} VIDEO=[TYPE=qxl]", "No video model qxl"),
+        ("", f'{RHEL} RAW="{QXL}"', "No video model qxl"),
+        ("TPM=[MODEL=tpm-crb]", "GUEST_OPTIONS=tpm:tpm-tis", "No TPM model tpm-crb"),
         ("OS=[ARCH=aarch64]", "", "It cannot run the VM's architecture"),
         ("OS=[ARCH=aarch64]", "VM_MAD=qemu GUEST_ARCHS=x86_64", "No QEMU for aarch64"),
         ('SCHED_REQUIREMENTS="ID > 0"', "", "It does not meet SCHED_REQUIREMENTS"),
@@ -113,12 +124,26 @@ def test_why_names_the_condition_that_excludes_each_host(zone, text, attribute, 
         ("OS=[FIRMWARE=UEFI, MACHINE=pc]", "UEFI_FIRMWARE=x86_64"),  # an older agent
         ("OS=[FIRMWARE=UEFI, MACHINE=pc] TPM=[MODEL=tpm-crb]", ""),
         ("OS=[MACHINE=pc-q35-9.0]", 'KVM_MACHINES=""'),
+        ("GRAPHICS=[TYPE=VNC] TPM=[MODEL=tpm-crb]", RHEL),
+        ("GRAPHICS=[TYPE=SPICE]", "GUEST_OPTIONS=video:vga"),
+        ("GRAPHICS=[TYPE=SPICE]", f"{RHEL} EMULATOR=/usr/bin/qemu-system-x86_64"),
+        ("GRAPHICS=[TYPE=SPICE] OS=[ARCH=aarch64]", f"{RHEL} VM_MAD=qemu"),
         ("OS=[MACHINE=pc-q35-9.0]", "KVM_MACHINES=pc EMULATOR=/usr/bin/qemu-system-x86_64"),
     ],
 )
 def test_a_host_takes_a_vm_unless_it_reports_a_lack(zone, text, attributes):
     zone.set("host", 0, f"ARCH=x86_64 {attributes}")
     assert zone.why(zone.create(text))[0] is None
+
+
+def test_a_running_guest_is_not_moved_to_a_host_without_its_devices(zone):
+    zone.set("host", 0, 'GUEST_OPTIONS="graphics:vnc,spice"')
+    zone.set("host", 1, RHEL)
+    zone.set("host", 2, 'GUEST_OPTIONS="graphics:vnc,spice"')
+    assert zone.place("GRAPHICS=[TYPE=SPICE]") == [0]
+    assert zone.why(0)[1:] == ["No graphics type spice", None]
+    with pytest.raises(Failure, match="No graphics type spice"):
+        zone.call("vm.migrate", 0, 1, False, False, -1, 0)
 
 
 def test_a_vm_is_neither_deployed_nor_migrated_where_it_cannot_boot(zone):

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 ANSWER_SECONDS = 100.0
 """Longer than the server's own limit, so that its explanation arrives."""
 
-_LISTS = ("FINDING", "SKIPPED/TEXT")
+_LISTS = ("FINDING", "SKIPPED/TEXT", "NOTES/TEXT")
 
 
 @click.command("check", cls=ResourceCommand)
@@ -32,8 +32,8 @@ _LISTS = ("FINDING", "SKIPPED/TEXT")
 def check(session: Session, hostid: str, form: str | None) -> None:
     """Check a host or a storage host now, and list what will not work, with the fixes.
 
-    It changes nothing on the host. What could not be checked goes to standard error. The exit
-    code is 0 if there is no finding.
+    It changes nothing on the host. What could not be checked goes to standard error, as do the
+    features whose VMs the host does not get. The exit code is 0 if there is no finding.
     """
     from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (help needs no client)
 
@@ -46,6 +46,8 @@ def check(session: Session, hostid: str, form: str | None) -> None:
             echo(f"{entry.findtext('SEVERITY')}: {entry.findtext('TEXT')}")
         for entry in report.iterfind("SKIPPED/TEXT"):
             echo(f"Not checked: {entry.text}", err=True)
+        for entry in report.iterfind("NOTES/TEXT"):
+            echo(f"Note: {entry.text}", err=True)
         count = f"{len(findings) or 'no'} {'problem' if len(findings) == 1 else 'problems'}"
         echo(f"{report.findtext('NAME')}: {count} found")
     if findings:

@@ -12,10 +12,10 @@ from oned.model.calls.failures import action_error
 from oned.model.common import checks, verbs
 from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
-from oned.resources.vms import attributes
+from oned.resources.vms import attributes, software
 from oned.resources.vms.domain import uefi
 from oned.resources.vms.lifecycle import Run
-from oned.resources.vms.machine import firmware, software
+from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
 

@@ -11,6 +11,7 @@ from lxml.etree import _Element as Node
 
 from oned.model.calls.call import Call
 from oned.model.common import checks
+from oned.resources.hosts import Host
 from oned.resources.settings.vm_settings import fragments
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.machine import hardware
@@ -53,7 +54,7 @@ def check(_call: Call, vm: Vm) -> None:
                 checks.required(raw, "DATA", fragments.DOMAIN)
 
 
-def needs_validation(call: Call, vm: Vm) -> bool:
+def needs_validation(call: Call, vm: Vm, host: Host | None = None) -> bool:
     """Return True if the host must validate the domain's XML against libvirt's schema.
 
     It must if the XML has raw fragments or Hyper-V options, unless RAW has VALIDATE = NO. Without
@@ -61,7 +62,7 @@ def needs_validation(call: Call, vm: Vm) -> bool:
     """
     is_wanted = checks.is_yes(hardware.section(vm, "RAW"), "VALIDATE", default=True)
     has_hyperv = checks.is_yes(hardware.effective(vm, "FEATURES"), "HYPERV")
-    return is_wanted and (has_hyperv or bool(_texts(vm, Defaults(call, vm))))
+    return is_wanted and (has_hyperv or bool(_texts(vm, Defaults(call, vm, host))))
 
 
 def merge(domain: Domain) -> None:

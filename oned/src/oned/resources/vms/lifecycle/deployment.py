@@ -8,9 +8,9 @@ from oned.model.calls.failures import action_error, not_supported
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Capacity, Host
-from oned.resources.vms import lifecycle
+from oned.resources.vms import lifecycle, software
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.machine import architectures, software
+from oned.resources.vms.machine import architectures
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files, volumes
 

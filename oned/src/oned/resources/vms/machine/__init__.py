@@ -11,6 +11,5 @@ architectures  checks that a host can run the VM's architecture
 cpu_settings   resolves the CPU model and flags of a boot
 cpus           compares a guest's CPU with a host's
 processors     compares the physical CPUs of two hosts
-software       checks that a host has the VM's emulator, firmware, TPM and CPU
 booted         checks that a host has the exact machine type and CPU of a running guest
 """

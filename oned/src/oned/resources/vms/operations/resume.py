@@ -12,9 +12,9 @@ from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
+from oned.resources.vms import software
 from oned.resources.vms.guest import halts
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
-from oned.resources.vms.machine import software
 from oned.resources.vms.steps import power
 
 _HISTORY_ACTION = 11

@@ -16,13 +16,13 @@ from oned.model.calls.failures import Failure
 from oned.model.common import usage
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Capacity
-from oned.resources.vms import affinity
+from oned.resources.vms import affinity, software
 from oned.resources.vms.capacity import demand, vnc_ports
 from oned.resources.vms.capacity.dedicated import booking
 from oned.resources.vms.definition import spec
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role, last_booking
-from oned.resources.vms.machine import architectures, software
+from oned.resources.vms.machine import architectures
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import owners
 from oned.resources.vms.scheduler.choice import DatastoreOffer, Request

@@ -19,7 +19,8 @@ from posixpath import basename
 from shlex import quote
 from typing import Literal, TypedDict, cast
 
-from oned.agent.protocol import Query
+from oned.agent.protocol import Query, requirements
+from oned.agent.protocol.rulesets import Ruleset, refusal
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.pools import xml
@@ -32,13 +33,14 @@ from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
-from oned.resources.secgroups import enforcement
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps import storage
 from oned.resources.vms.storage import stored_files
 from oned.resources.zone.activation import (
+    domains,
     failure_hook,
+    filters,
     old_probes,
     old_settings,
     old_volumes,
@@ -68,7 +70,7 @@ _DOMAINS = """\
 domains=$(virsh -q -c qemu:///system list --name </dev/null) || echo 'missing libvirt'
 for name in $domains; do echo "domain $name"; done
 """
-_NFT = 'sudo -n -l "$(command -v nft)" -f - </dev/null >/dev/null || echo "missing nft"\n'
+_SELINUX = 'grep -qsx 1 /sys/fs/selinux/enforce && echo "selinux enforcing"\n'
 # The host's own policy for unknown keys applies, but ssh adds them only to the first file.
 _LOGIN = """\
 known=$(ssh -G -- {host} </dev/null | sed -n 's/^userknownhostsfile //p' | grep -vx none)
@@ -90,7 +92,9 @@ _MISSING = {
     "ps": "Install procps there",
     "python3": "Install python3 there",
     "libvirt": "Check that 'virsh -c qemu:///system list' works there as oneadmin",
-    "nft": "Security groups need it: install nftables, and let oneadmin run 'sudo nft -f -'",
+    "nft": f"Security groups need it. Install nftables, and run there: {requirements.SUDO_NFT.fix}",
+    "ovs-ofctl": f"Security groups need it. Run there: {requirements.SUDO_OFCTL.fix}",
+    "br_netfilter": "Security groups need it for IPv4 and IPv6: 'onehost prepare' loads it",
 }
 _IMAGE_FILE = re.compile(r"[0-9a-f]{32}")
 _DOMAIN = re.compile(r"one-([0-9]{1,9})")
@@ -98,10 +102,14 @@ _IMPORT_AGAIN = "The database was copied before OpenNebula had stopped: import i
 
 
 class Survey(TypedDict):
-    """The query. Its result has the ``outputs`` and the ``errors`` by machine."""
+    """The query. Its result has the ``outputs`` and the ``errors`` by machine.
+
+    A machine's shell function ``rules`` prints the nft script for its entry in ``rulesets``.
+    """
 
     query: Literal["survey"]
     scripts: dict[str, str]
+    rulesets: dict[str, Ruleset]
 
 
 @dataclass
@@ -119,18 +127,32 @@ def run(call: Call, front_ends: Sequence[str], skipped: Collection[str]) -> Verd
     """
     survey = _Survey(call, front_ends, skipped)
     scripts = survey.scripts()
-    query = cast("Query", Survey(query="survey", scripts=scripts))
+    outputs, errors = _ask(call, scripts, survey.rulesets())
+    for name, output in outputs.items():
+        survey.read(name, output)
+    for name, reason in errors.items():
+        survey.problem(f"{name} cannot be checked. {reason} If it is off, add: --skip {name}")
+    survey.judge()
+    if not errors:  # Otherwise the first round may have used up the time of the call.
+        survey.rehearse()
+    return survey.verdict
+
+
+def _ask(
+    call: Call, scripts: dict[str, str], rulesets: dict[str, Ruleset]
+) -> tuple[dict[str, str], dict[str, str]]:
+    """Run scripts on their machines. Return the complete outputs, and why others are missing."""
+    query = cast("Query", Survey(query="survey", scripts=scripts, rulesets=rulesets))
     result = call.reader.ask(Target(SSH, ""), query) if scripts else None
     details = result.get("details", {}) if result else {}
+    outputs = {}
+    errors = {}
     for name in scripts:
-        output = details.get("outputs", {}).get(name, "")
-        if output.endswith("end\n"):
-            survey.read(name, output)
+        if (output := details.get("outputs", {}).get(name, "")).endswith("end\n"):
+            outputs[name] = output
         else:
-            reason = details.get("errors", {}).get(name, "Its shell gave no answer.")
-            survey.problem(f"{name} cannot be checked. {reason} If it is off, add: --skip {name}")
-    survey.judge()
-    return survey.verdict
+            errors[name] = details.get("errors", {}).get(name, "Its shell gave no answer.")
+    return outputs, errors
 
 
 class _Survey:
@@ -166,6 +188,7 @@ class _Survey:
             if (survey := store.backend.imports.survey)
         }
         self._bridges = {name for store in surveyed for name in store.bridges}
+        self._rulesets = call.sliced("rule sets", partial(filters.build, hosts=self._hosts))
         if self._hosts and not front_ends:
             self.problem("The old front-ends are unknown. Name each one with --front-end HOST")
         known = {*front_ends, *self._hosts.values(), *self._keepers, *self._bridges}
@@ -176,13 +199,17 @@ class _Survey:
         """Add a problem to the verdict."""
         self.verdict.problems.append(xml.printable(text))
 
+    def rulesets(self) -> dict[str, Ruleset]:
+        """Return the rule set that nftables would get on each host, by the host's name."""
+        return {self._hosts[oid]: filters.for_nft(rules) for oid, rules in self._rulesets.items()}
+
     def scripts(self) -> dict[str, str]:
         """Return the shell script to run on each machine that is not skipped, by its name."""
         parts: defaultdict[str, str] = defaultdict(str)
-        filtered = set(enforcement.hosts(self._call.reader))
         for oid, name in self._hosts.items():
-            parts[name] += _PYTHON + _DOMAINS + (_NFT if oid in filtered else "") + vm_files.SCRIPT
+            parts[name] += _PYTHON + _DOMAINS + _SELINUX + vm_files.SCRIPT + domains.SCRIPT
             parts[name] += tpms.SCRIPT
+            parts[name] += filters.script(self._rulesets.get(oid))
             if not self._front_ends:  # Each host has a copy of the drivers.
                 parts[name] += _drivers(_ON_HOSTS)
         places: defaultdict[tuple[str, int], list[int]] = defaultdict(list)
@@ -190,9 +217,10 @@ class _Survey:
             places[placement.hostname, placement.ds_id].append(placement.vm)
         for (name, oid), vms in sorted(places.items()):
             parts[name] += _listing(datastore := self._datastores[oid])
-            parts[name] += f"disks {quote(datastore.base_path)} {' '.join(map(str, vms))}\n"
+            arguments = f"{quote(datastore.base_path)} {' '.join(map(str, vms))}"
+            parts[name] += f"disks {arguments}\ndefinitions {arguments}\n"
         for name in self._front_ends:
-            parts[name] += _drivers("/var/lib/one/remotes")
+            parts[name] += _drivers("/var/lib/one/remotes") + domains.SCRIPT + self._stored()
             for oid in sorted({place.ds_id for place in self._on_front_ends()}):
                 parts[name] += _listing(self._datastores[oid])
         for datastore in self._datastores.values():
@@ -211,6 +239,14 @@ class _Survey:
             if machine not in self._skipped
         }
 
+    def _stored(self) -> str:
+        """Return the script lines that print the domains of stopped and undeployed VMs."""
+        places: defaultdict[str, list[str]] = defaultdict(list)
+        for placement in self._placements.values():
+            if placement.is_stored and (datastore := self._datastores.get(placement.ds_id)):
+                places[quote(datastore.base_path)].append(str(placement.vm))
+        return "".join(f"definitions {path} {' '.join(places[path])}\n" for path in sorted(places))
+
     def read(self, name: str, output: str) -> None:
         """Parse the output of the machine ``name``, and keep its values by keyword."""
         lines = self._lines[name] = defaultdict(list)
@@ -225,6 +261,10 @@ class _Survey:
                 self.problem(text)
             for program in sorted(set(lines["missing"]) & _MISSING.keys()):
                 self.problem(f"{name} cannot use {program}. {_MISSING[program]}")
+            for errors in lines["nft"]:
+                self.problem(f"{name}: {refusal(errors)}")
+            if lines["selinux"]:
+                self.problem(f"{name}: {requirements.SELINUX_ENFORCES}")
         self._check_domains()
         self._check_directories()
         self._check_datastores()
@@ -336,6 +376,23 @@ class _Survey:
         work = partial(vm_files.check, oids=sorted(self._live), targets=self._targets())
         for text in self._call.sliced("disks", work):
             self.problem(text)
+
+    def rehearse(self) -> None:
+        """Rehearse the adoptions, and have the hosts try the domains of the VMs' next boots."""
+        work = partial(domains.rehearse, lines=self._reported("definition"))
+        rehearsal = self._call.sliced("domains", work)
+        self.verdict.problems += map(xml.printable, rehearsal.problems)
+        self.verdict.notes += map(xml.printable, rehearsal.notes)
+        trials = {name: rehearsal.trials[name] for name in self._lines if name in rehearsal.trials}
+        scripts = {name: domains.script(trials[name]) + _END for name in trials}
+        outputs, errors = _ask(self._call, scripts, {})
+        for name, reason in errors.items():
+            self.verdict.notes.append(xml.printable(f"{name} has not tried its domains. {reason}"))
+        for name, output in outputs.items():
+            lines = re.findall(r"^refusal (.*)", output, re.MULTILINE)
+            for text, is_certain in domains.refusals(name, trials[name], lines):
+                found = self.verdict.problems if is_certain else self.verdict.notes
+                found.append(xml.printable(text))
 
     def _check_tpms(self) -> None:
         """Add a problem for each host that cannot run the TPMs of its VMs."""

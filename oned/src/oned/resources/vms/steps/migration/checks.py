@@ -11,10 +11,11 @@ from oned.model.calls.failures import action_error, not_supported
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Host
+from oned.resources.vms import software
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.lifecycle import deployment
-from oned.resources.vms.machine import architectures, software
+from oned.resources.vms.machine import architectures
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration.tables import ROUTES
 from oned.resources.vms.storage import moves, stored_files, volumes

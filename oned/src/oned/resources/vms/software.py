@@ -1,19 +1,26 @@
-"""Compares the emulator, machine type, firmware, TPM and CPU of a VM with what a host reports.
+"""Compares the emulator, machine type, firmware, devices and CPU of a VM with a host's report.
 
 What a host does not report counts as present: older agents report less.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import NamedTuple
 
+from oned.agent.protocol import capabilities, tpm_setup
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Failure, action_error
+from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
 from oned.resources.settings.vm_settings.fields import ARM
+from oned.resources.vms import domain
 from oned.resources.vms.machine import booted, cpus, defaults, firmware, hardware
 from oned.resources.vms.model import Vm, cached_by_spec
+
+_DECISIVE = ("ARCH", "OS", "VIDEO", "TPM", "CPU_MODEL", "EMULATOR", "RAW", "SPICE_OPTIONS")
+"""The attributes of a host on which the options in a VM's domain can depend."""
 
 
 class _Needs(NamedTuple):
@@ -48,6 +55,7 @@ def refusals(
 
 def _software_refusals(vm: Vm, call: Call | None) -> Callable[[Host], str]:
     """Return a function that names the software that a host lacks for the VM, or gives ""."""
+    lack_of_options = _option_refusals(vm, call) if call else lambda _host: ""
 
     def refusal(host: Host) -> str:
         """Return a message about the first software that the host lacks for the VM, or ""."""
@@ -57,7 +65,9 @@ def _software_refusals(vm: Vm, call: Call | None) -> Callable[[Host], str]:
             return lack
         if needs.loader != "BIOS" and (lack := _lack_of_firmware(needs, host)):
             return lack
-        return "No swtpm that works" if needs.has_tpm and _lacks(host, "SWTPM", "YES") else ""
+        if needs.has_tpm and _lacks(host, "SWTPM", "YES"):
+            return _lack_of_tpm(host)
+        return lack_of_options(host)
 
     return refusal
 
@@ -107,6 +117,57 @@ def _needs(vm: Vm) -> _Needs:
         has_secure_boot=hardware.has_secure_boot(vm),
         has_tpm=bool(firmware.tpm_model(vm)),
     )
+
+
+def _option_refusals(vm: Vm, call: Call) -> Callable[[Host], str]:
+    """Return a function that names a value of the VM's domain that a host lacks, or gives "".
+
+    The domain is built once for each kind of host, and not for the kind on which the guest runs.
+    """
+    lacks: dict[str, str] = {}
+
+    def refusal(host: Host) -> str:
+        if not (options := host.template.get(capabilities.ATTRIBUTE)):
+            return ""
+        if not lacks and vm.lifecycle_state in (State.RUNNING, State.UNKNOWN):
+            if home := call.peek(Host, vm.current_history.hid):
+                lacks[_kind(home)] = ""
+        if (kind := _kind(host)) not in lacks:
+            choices = _choices(call, defaults.as_deployed(call, vm, host), host)
+            lacks[kind] = capabilities.lack(choices, options)
+        return lacks[kind]
+
+    return refusal
+
+
+def _kind(host: Host) -> str:
+    """Return a text that is the same for hosts with the same options and defaults."""
+    values = (host.template.values(name) for name in (capabilities.ATTRIBUTE, *_DECISIVE))
+    return repr((host.vm_mad, host.cluster_id, *values))
+
+
+def _choices(call: Call, vm: Vm, host: Host) -> list[tuple[str, str]]:
+    """Return the options that the VM's domain would use on a host, with their values.
+
+    There are none for another emulator than the one that the host reports on, or if the domain
+    cannot be built: its boot then says why.
+    """
+    try:
+        root = domain.sketch(call, vm, host)
+    except Failure:
+        return []
+    is_other = hardware.is_arm(vm) != (host.template.get("ARCH") == ARM)
+    is_other = is_other or root.find("devices/emulator") is not None
+    return [] if is_other else list(capabilities.used(root))
+
+
+def _lack_of_tpm(host: Host) -> str:
+    """Return the reason why a host reports no working swtpm, as far as its attributes tell."""
+    version = re.fullmatch(r"(\d{1,9})\.(\d{1,9})", host.template.get("LIBVIRT_VERSION"))
+    if version and tpm_setup.too_old((int(version[1]), int(version[2]))):
+        needed = ".".join(map(str, tpm_setup.LIBVIRT_MIN))
+        return f"No libvirt {needed} or later, which a TPM needs"
+    return "No swtpm that works"
 
 
 def _has_other_emulator(call: Call, vm: Vm, host: Host) -> bool:
