@@ -423,3 +423,56 @@ async def test_a_disk_whose_id_is_used_again_is_reported(pair: Pair, backend: Ba
     await do(host, vm.create())
     result = await send(host, vm.change("create-disk"))
     assert pair.exists(result["warning"].removeprefix(f"Kept an unknown {vm.disk} as "))
+
+
+def _arrival(vm: Guest, migration: str, source: str, **files: Any) -> Order:
+    files = {"copies": [], "blanks": [], "is_patient": False} | files
+    return vm.order("receive", migration=migration, source={"host": "", "path": source}, **files)
+
+
+def _move(vm: Guest, backend: Backend) -> str:
+    """Give a guest a new placement, local or shared. Return its former directory."""
+    former = vm.directory
+    vm.backend, vm.epoch = backend, vm.epoch + 1
+    vm.directory = f"{SHARED if backend.shares_directories else f'{DATASTORES}/0'}/{vm.oid}"
+    return former
+
+
+@pytest.mark.parametrize(
+    ("backend", "kind"),
+    [case(it, kind) for it in VARIANTS if it.shares_directories for kind in ("thin", "link")],
+)
+async def test_a_local_directory_takes_a_shared_disk(
+    pair: Pair, backend: Backend, kind: str
+) -> None:
+    host, vm = pair.hosts[0], Guest(backend, image := pair.new_image(), kind)
+    await do(host, vm.create())
+    shared = _move(vm, backends.LOCAL)
+    await do(host, _arrival(vm, "m", shared, blanks=[vm.volume]), vm.start())
+    written = image if kind == "link" else f"{vm.directory}/disk.0"
+    await pair.let_guest_write(vm, written, 1)
+    assert (pair.is_thin(written), pair.writes(image)) == (kind == "thin", kind == "link")
+    await do(host, vm.order("cleanup"))
+    assert (pair.exists(vm.directory), pair.exists(image)) == (False, True)
+
+
+@where(lambda backend: backend.shares_directories)
+async def test_a_dead_target_does_not_block_the_next_move(pair: Pair, backend: Backend) -> None:
+    (host, dead), vm = pair.hosts, Guest(backend, pair.new_image())
+    await do(host, vm.create())
+    first = vm.directory
+    vm.directory, vm.epoch = f"{SHARED}/{vm.oid}.target", 2
+    await do(dead, _arrival(vm, "old", first, copies=["disk.0"]))
+    late = [vm.order("discard", migration="old"), vm.order("vacate")]
+
+    vm.epoch = 3
+    await refused(host, _arrival(vm, "new", vm.directory), "already has files")
+    await do(host, _arrival(vm, "new", first))
+    assert not pair.exists(disk := f"{vm.directory}/disk.0"), "the outdated copy is not used"
+    await do(host, _arrival(vm, "new", first, copies=["disk.0"]))
+    await do(dead, *late)
+    assert pair.exists(disk)
+
+    await do(host, vm.order("adopt", former_directory=first, port=0))
+    vm.epoch = 4
+    await refused(host, _arrival(vm, "next", first), "already has files")

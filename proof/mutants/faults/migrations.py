@@ -105,6 +105,18 @@ MUTANTS = (
         runs="live-migrate",
     ),
     Mutant(
+        "restarted-from-the-copy-that-it-left",
+        "A guest that may have switched to a host's own disk waits for that host.",
+        (
+            Edit(
+                f"{OPERATIONS}.live_migrate",
+                "return is_open and orders.has_two_copies(run)",
+                "return False",
+            ),
+        ),
+        runs="move-to-local-live-same-host:mixed/host-fenced",
+    ),
+    Mutant(
         "checkpoint-outlives-the-restore",
         "A guest never continues from memory that is older than its disks.",
         (

@@ -145,6 +145,7 @@ def fence(trial: CloudTrial, index: int) -> None:
     can_move = world.storage == SHARED or (world.storage in ON_SAN and not has_files)
     if world.storage == MIXED:  # Only the source knows where a guest in transit has its data.
         is_in_transit = has_files or judge.tables.step_of(vm).name in ("send", "recall")
-        can_move = vm.datastore == SYSTEM_DATASTORES[1] and not is_in_transit
+        is_suspended = vm.state == "PROLOG_MIGRATE_SUSPEND"  # No guest waits for a restart.
+        can_move = vm.datastore == SYSTEM_DATASTORES[1] and not (is_in_transit or is_suspended)
     if can_move and vm.host == host.name and not (host.is_up or is_excused or is_explained):
         world.rules.broken("a fenced host's VMs start elsewhere", str(vm))

@@ -54,6 +54,11 @@ def _rank(token: Token) -> tuple[int, int]:
     return token["history"].count("."), token["term"]
 
 
+def _is_stored(order: Order) -> bool:
+    """A VM's stored copy may be deleted on the very host that is starting its guest."""
+    return bool(order["work"].get("machine", {}).get("is_stored"))
+
+
 FSCK_ENTRIES = 32
 """fsck runs after every this many entries, and at the end."""
 
@@ -223,7 +228,8 @@ class Judge(Observer):
         if not is_awaited and not (vm and self.requests[vm.name].is_forgotten):
             return True
         later = list(self.orders)[list(self.orders).index(order["id"]) :]
-        return any(self.orders[it][0] == name and it in self.results[host.name] for it in later)
+        answered = (self.orders[it] for it in later if it in self.results[host.name])
+        return any(it[0] == name and _is_stored(it[2]) == _is_stored(order) for it in answered)
 
     @override
     def changed(self, path: str) -> None:

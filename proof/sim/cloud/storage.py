@@ -135,6 +135,7 @@ class Storage:
                         it.datastore == oid and (datastore.is_shared or it.host == host.name)
                         for it in tables.placements[vm.oid] + tables.leftovers[vm.oid]
                     )
+                    is_placed |= (host.name, f"{DATASTORES}/{oid}/{name}") in tables.doomed
                     if not is_placed and not self._requests[vm.name].is_overruled:
                         yield "no disk is without its VM", f"{host.name} has those of {vm} in {oid}"
 

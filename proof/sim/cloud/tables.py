@@ -162,12 +162,20 @@ class Tables:
             for vm, kind, step in reference.rows("SELECT vm, kind, step FROM operations")
         }
         self.leftovers: dict[int, list[Placement]] = defaultdict(list)
+        cleanups = list(
+            reference.rows("SELECT hostname, remaining FROM placements WHERE remaining != ''")
+        )
         for (body,) in reference.rows("SELECT body FROM host_leftovers"):
-            oid, _, _, _, hostname, _, _, own, *_, works, _, _ = json.loads(str(body))
-            paths = {work["machine"]["directory"] for work in json.loads(works)}
-            for ds_id in SYSTEM_DATASTORES:
-                if ds_id == own or any(path.endswith(f"/{ds_id}/{oid}") for path in paths):
-                    self.leftovers[oid].append(Placement("fenced", hostname, ds_id, 0))
+            oid, _, _, _, hostname, _, _, ds_id, *_, remaining, _, _ = json.loads(str(body))
+            self.leftovers[oid].append(Placement("fenced", hostname, ds_id, 0))
+            cleanups.append((hostname, remaining))
+        # The directories that former hosts have yet to delete, each with its host.
+        self.doomed = {
+            (host, work["machine"]["directory"])
+            for host, remaining in cleanups
+            for work in json.loads(str(remaining))
+            if work["action"] == "delete"
+        }
         self.placements: dict[int, list[Placement]] = defaultdict(list)
         for vm, role, host, datastore, port, is_stored, directory in reference.rows(
             "SELECT vm, role, hostname, ds_id, port, host_id < 0, directory"

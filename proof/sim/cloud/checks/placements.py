@@ -13,13 +13,13 @@ def after_entry(evidence: Evidence) -> Findings:
         placements, kind = tables.placements[vm.oid], tables.step_of(vm).kind
         active = {it.host for it in placements if it.role != "retired"}
         busy = {host for name, (host, _) in tables.orders.items() if tables.vm_of(name) is vm}
-        if any(it.is_stored and not it.host for it in placements):
+        if anywhere := [it.role for it in placements if it.is_stored and not it.host]:
             busy = {host if vm in tables.vms_on(host) else "" for host in busy}  # any host will do
             active |= busy
         waits = vm.host and (kind or vm.state not in _STABLE) and not vm.has_failed
         if busy - {it.host for it in placements} or (waits and not busy & active):
             yield "a VM that waits has an order", f"{vm} has one for: {sorted(busy)}"
-        if busy & active and not kind and not tables.stored(vm):
+        if busy & active and not kind and not (tables.stored(vm) or anywhere):
             yield "an order has its operation", str(vm)
         homes = [(it.host, it.datastore) for it in placements if it.role == "home"]
         moving = sum(it.role in ("source", "target") for it in placements)

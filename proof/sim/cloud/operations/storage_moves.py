@@ -37,6 +37,7 @@ def _cases(name: str, create: str) -> dict[str, Case]:
         "live-same-host": _case(create, "live-migrate-disks", ("guest-crashes",)),
         "cold": _case(f"{create}-with-all", "move", END_FAULTS),
         "cold-same-host": _case(f"{create} {_SNAPSHOTS}", "migrate-disks"),
+        "poweroff": _case(create, "move-poweroff @stop", END_FAULTS),
         "off": _case(f"{create} {_SNAPSHOTS} poweroff-hard", "move", END_FAULTS),
         "suspended": _case(f"{create} suspend", "move", END_FAULTS),
         "failed-load": _case(f"{create} failing-arrivals", "move @load", END_FAULTS),

@@ -60,7 +60,7 @@ async def vacate(attempt: Attempt, work: Vacate) -> Result:
     Nothing is done if the VM has since returned to that shared datastore.
     """
     store = storage.of(attempt, work["machine"])
-    if await store.has_moved_on():
+    if await store.epoch() > work["machine"].get("epoch", 0):
         return {"outcome": "done"}
     for name in await attempt.system.names(work["machine"]["directory"]):
         await disks.require_unused(attempt.system, store.path(name))

@@ -141,6 +141,8 @@ async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
     directory = work["machine"]["directory"]
     if not await system.exists(f"{source['path']}/{directories.OWNER}", source["host"]):
         raise Failed(f"{disks.display(source)} is missing. Check that its datastore is mounted")
+    if await _is_abandoned(attempt, work, source):
+        await storage.directory(attempt, work["machine"]).delete_all()
     if not await _is_ours(attempt, work):
         raise Failed(
             f"The target already has files of this VM in {directory}. If the hosts share this"
@@ -149,6 +151,21 @@ async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
     await storage.of(attempt, work["machine"]).claim()
     await system.write(f"{directory}/{INCOMING}{work['migration']}", b"")
     await system.sync(directory)
+
+
+async def _is_abandoned(attempt: Attempt, work: Receive, source: Location) -> bool:
+    """Return True if the VM's shared directory is the incomplete copy of an earlier migration.
+
+    That migration's target should discard it, but may be down for good.
+    """
+    system = attempt.system
+    machine = work["machine"]
+    if not 0 < await storage.directory(attempt, machine).epoch() < machine.get("epoch", 0):
+        return False
+    markers = {it for it in await system.names(machine["directory"]) if it.startswith(INCOMING)}
+    markers.discard(f"{INCOMING}{work['migration']}")
+    # Two datastores may be one directory, which is then the source itself.
+    return bool(markers - set(await system.names(source["path"], source["host"])))
 
 
 async def _is_ours(attempt: Attempt, work: Receive | Arrival) -> bool:

@@ -119,7 +119,7 @@ class VmStorage:
         self.path = directory.path
         self.claim = directory.claim
         self.require = directory.require
-        self.has_moved_on = directory.has_moved_on
+        self.epoch = directory.epoch
         self.delete = directory.delete
 
     async def activate(self) -> None:

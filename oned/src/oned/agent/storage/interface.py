@@ -62,8 +62,11 @@ class Store(Protocol):
         owns it.
         """
 
-    async def has_moved_on(self) -> bool:
-        """Return True if the directory belongs to a later placement."""
+    async def epoch(self) -> int:
+        """Return the epoch that owns the directory; 0 unless this zone has activated a shared one.
+
+        A restored zone does not see the epochs from before its restore.
+        """
 
     async def create(self, disk: Disk) -> None:
         """Create an empty volume or clone an image. An existing volume stays as it is."""

@@ -36,9 +36,9 @@ class LocalStore:
         """Only check that the directory is this VM's: there is no other host to lock out."""
         await self.require()
 
-    async def has_moved_on(self) -> bool:
-        """Return False: no other host can take the directory over."""
-        return False
+    async def epoch(self) -> int:
+        """Return 0: a local directory records no epochs."""
+        return 0
 
     async def create(self, disk: Disk) -> None:
         """Create a disk unless it exists: empty, or as a copy, thin clone or link of its image.

@@ -61,9 +61,9 @@ class SharedStore(LocalStore):
         await self._attempt.check()
         await self._mark(self.path(f"{self._prefix}{self._epoch}"))
 
-    async def has_moved_on(self) -> bool:
-        """Return True if the directory belongs to a later placement."""
-        return await self._owner(self._directory) > self._epoch
+    async def epoch(self) -> int:
+        """Return the epoch that owns the directory, or 0 if it has none from this history."""
+        return await self._owner(self._directory)
 
     async def delete_all(self) -> None:
         """Delete the VM's directory, unless it belongs to another VM.
@@ -88,7 +88,8 @@ class SharedStore(LocalStore):
 
     async def _check_epoch(self, directory: str) -> None:
         """Raise ``Failed`` if the directory has a later epoch than the order's."""
-        if (owner := await self._owner(directory)) > self._epoch:
+        owner = await self._owner(directory)
+        if owner > self._epoch:
             raise Failed(
                 f"The VM has moved on: {self._directory} belongs to its placement of epoch {owner},"
                 f" and this order is from epoch {self._epoch}"

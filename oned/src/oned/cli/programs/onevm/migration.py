@@ -15,6 +15,7 @@ COMMANDS = (
     Command(
         "migrate",
         "Move VMs to another host or system datastore.\n\n"
+        "The datastore may be local or shared, and the host may be the VM's own.\n"
         "Without an option, a running guest is suspended while it moves.\n"
         "With --poff, it is forced off if it has not shut down after SHUTDOWN_TIMEOUT.",
         "migrating",

@@ -360,14 +360,8 @@ class Migrate(Move):
             return self._withdraw(run) if self.evicts else self.leave(run)
         if Role.HOME not in fenced or not is_portable or run.step in ("load", "unload"):
             return None
-        has_files = orders.is_same_directory(run, self._spare) or (
-            self.has_moved and orders.is_shared(run)
-        )
-        if (
-            has_files
-            and not self.is_running
-            and run.step in ("prepare", "copy", "adopt", "unpause")
-        ):
+        is_saved = not self.is_running and orders.is_same_directory(run, self._spare)
+        if is_saved and run.step in ("prepare", "copy", "adopt", "unpause"):
             return self.leave(run) if self.has_moved else None  # the target needs no source
         return None if run.began_in is State.SUSPENDED else self.give_up_guest(run)
 
