@@ -105,9 +105,11 @@ spec:
                 enum:
                 - Enabled
                 - Disabled
+                - Maintenance
                 - Offline
                 type: string
-                description: 'Disabled: it gets no new VMs. Offline: it is not monitored either.'
+                description: 'Disabled: it gets no new VMs. Maintenance: its VMs also move to other hosts.
+                  Offline: it gets none, and is not monitored.'
           status:
             description: Observed state of the host.
             type: object

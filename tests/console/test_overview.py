@@ -84,14 +84,19 @@ def test_flush_says_beforehand_which_vm_cannot_move(demo, visit):
     settle(lambda: "<LCM_STATE>3<" not in demo.call("vm.info", free))
     admin = visit(demo.url, demo.session)
     admin.go(f"hosts/{host}", "pinned")
-    admin.button("Flush").click()
+    admin.button("Flush for maintenance").click()
     note = "pinned cannot move. No host meets the VM's placement requirements."
     expect(admin.page.locator("dialog .callout.info")).to_have_text([note])
     admin.page.get_by_role("dialog").get_by_role("button", name="Flush").click()
-    admin.sees(note, "#notices")
-    expect(admin.page.locator("tbody tr")).to_contain_text(["It cannot move: No host meets"])
-    expect(admin.page.locator("tbody tr")).to_have_count(1)
+    admin.sees("1 of 2 VMs moved. pinned: No host meets", "#notices")
+    rows = admin.page.locator("[data-key=maintenance] tbody tr")
+    expect(rows).to_contain_text(["Cannot move yet", "Moved"])
     assert words.of_page(admin.page) == []
+    admin.inspect("maintenance")
+
+    admin.confirm("Enable")
+    expect(rows).to_have_count(0)
+    expect(admin.page.locator("[data-key=vms] tbody tr")).to_have_count(2)
 
 
 def test_back_closes_a_dialog_and_is_never_pressed_in_vain(demo, visit):

@@ -94,3 +94,24 @@
   introduced: "0.5"
   names: [repair.RECORDS_PER_ENTRY, showback.forget_future, showback.repair_purge_mark]
   instead: Times are limited when they are read
+
+- package: oned.resources
+  introduced: "0.3"
+  names:
+    - fencing.headroom.Size
+    - fencing.headroom.pack
+    - fencing.headroom.without_room
+    - reactions.fencing.headroom.Size
+    - reactions.fencing.headroom.pack
+    - reactions.fencing.headroom.without_room
+  instead: oned.resources.reactions.fencing.forecast
+
+- package: oned.resources.hosts
+  introduced: "0.6"
+  names: [flushes.MARKING_SECONDS, flushes.StatusChange, flushes.read, flushes.record]
+  instead: oned.resources.hosts.maintenance
+
+- package: oned.console
+  introduced: "0.6"
+  names: [forecasts.group_of, forecasts.zone_version, forms.flushes.obstacles]
+  instead: Outlook.group, Forecasts.version and one.host.maintenance

@@ -18,6 +18,7 @@ from oned.federation.metrics import Metrics as FederationMetrics
 from oned.leader_hooks.metrics import Metrics as HookMetrics
 from oned.server import archiver, standby
 from oned.server.exporter import gauges
+from oned.server.probes import survival
 from oned.telemetry.metrics import Metrics
 from tools import commands
 
@@ -53,6 +54,7 @@ def registries() -> dict[str, CollectorRegistry]:
     HookMetrics(server)
     node.Metrics(server)
     controller.Metrics(server)
+    survival.add_metrics(server)
     archiver.Metrics(server)
     FederationMetrics(server)
     standby.Metrics(server)

@@ -18,6 +18,7 @@ class Evidence(NamedTuple):
     tables: Tables
     hosts: Mapping[str, Hypervisor]
     requests: Mapping[str, Requests]
+    hosts_failed: bool = False
 
     def domains(self) -> Iterator[tuple[Vm, Hypervisor, Domain]]:
         """All domains, including paused ones."""

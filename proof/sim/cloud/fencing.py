@@ -139,7 +139,8 @@ def fence(trial: CloudTrial, index: int) -> None:
             world.rules.broken("a fenced host holds no lock", group)
     vm = judge.tables.vms[0]
     is_excused = vm.has_failed or vm.state in ("POWEROFF", "SUSPENDED")
-    is_explained = "Not enough" in vm.xml.findtext("USER_TEMPLATE/SCHED_MESSAGE", "")
+    lack = "No other host" if judge.requests[vm.name].maintenance else "Not enough"
+    is_explained = lack in vm.xml.findtext("USER_TEMPLATE/SCHED_MESSAGE", "")
     # On LVM, a stored VM's files are not shared: it resumes only on the host that fetches them.
     has_files = judge.tables.stored(vm) or vm.state in ("PROLOG_RESUME", "BOOT_STOPPED")
     can_move = world.storage == SHARED or (world.storage in ON_SAN and not has_files)

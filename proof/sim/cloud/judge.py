@@ -111,7 +111,7 @@ class Judge(Observer):
 
     @property
     def _evidence(self) -> Evidence:
-        return Evidence(self.tables, self._hosts, self.requests)
+        return Evidence(self.tables, self._hosts, self.requests, self.hosts_failed)
 
     def _check(self, moment: str) -> Findings:
         for module in _CHECKS:
@@ -295,7 +295,7 @@ class Judge(Observer):
             yield "every order finishes", f"{order['work']['action']} of {name} on {host}"
         names = [host.findtext("NAME", "") for host in tables.hosts.values()]
         for name, row in zip(names, tables.hosts.values(), strict=True):
-            if row.findtext("STATE") != "2":
+            if row.findtext("STATE") != "2" and not row.findtext("TEMPLATE/MAINTENANCE_STATE"):
                 yield "a healthy host is monitored", f"{name}: {row.findtext('TEMPLATE/ERROR')}"
         running = {vm.oid for vm, _, _ in self._evidence.domains()}
         for vm in tables.live_vms:

@@ -39,6 +39,7 @@ class Requests:
         has_skipped_work: ``recover --success`` has met a step that creates or deletes files.
         policy: its HA_POLICY, if it has one.
         has_stopped: its guest has powered itself off.
+        maintenance: the requests for the maintenance of its first host, ``maintained_host``.
     """
 
     calls: list[str] = field(default_factory=list)
@@ -52,6 +53,8 @@ class Requests:
     has_skipped_work: bool = False
     policy: str = ""
     has_stopped: bool = False
+    maintenance: list[str] = field(default_factory=list)
+    maintained_host: str = ""
 
     def begin(self, operation: str) -> None:
         self.calls.append(operation)

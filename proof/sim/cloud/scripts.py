@@ -63,6 +63,8 @@ async def perform(trial: CloudTrial, script: str) -> None:
             trial.heal_hosts()
         elif word in UPDATES:
             await trial.users.administer("one.vn.update", 0, UPDATES[word], 1)
+        elif word in ("flush", "enable", "bring-back"):
+            await trial.users.maintain(word)
         elif word in fencing.WORDS:
             await fencing.WORDS[word](trial)
         elif word in faults.IN_SCRIPTS:

@@ -136,6 +136,13 @@ class Tables:
             "SELECT vm, host_id, target_id FROM vmgroup_members ORDER BY vm"
         )
         self.plans = reference.rows("SELECT cluster_id, state FROM cluster_plans")
+        self.stuck_hosts = {
+            host
+            for (host,) in reference.rows(
+                "SELECT host_id FROM maintenance_vms JOIN host_maintenances USING (host_id, round)"
+                " WHERE reason != ''"
+            )
+        }
         self.network_updates = reference.rows("SELECT vm_id, status FROM network_updates")
         self.backups = reference.rows("SELECT vm, image FROM vm_backups")
         self.schedules = reference.rows("SELECT vm, time, done, message FROM scheduled_actions")

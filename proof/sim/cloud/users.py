@@ -20,6 +20,7 @@ from proof.sim.cloud.world import HYPERVISORS, UPLOAD, CloudWorld
 from proof.sim.world import SESSION
 
 POLL_SECONDS = 0.02
+_NOT_ENABLED = ("4", "8")
 _VAULT = f"NAME=vault TYPE=BACKUP_DS DS_MAD=rsync RSYNC_USER=oneadmin RSYNC_HOST={STORAGE_HOST}"
 _DRIVERS = {
     CEPH: "ceph CEPH_USER = libvirt",
@@ -179,6 +180,20 @@ class Users:
         settings = "ONE_DRS = [ POLICY = pack, AUTOMATION = full ]"
         await self.administer("one.cluster.update", 0, settings, 1)
         await self._call("optimize", self._admin, "one.cluster.optimize", 0)
+
+    async def maintain(self, word: str) -> None:
+        """Flush the first VM's host, or enable that host again. The judge checks the outcome."""
+        vm = self._judge.tables.vms[0]
+        requests = self._judge.requests[vm.name]
+        requests.maintenance.append(word)
+        requests.maintained_host = requests.maintained_host or vm.host
+        hosts = self._judge.tables.hosts
+        host = next(oid for oid in hosts if hosts[oid].findtext("NAME") == requests.maintained_host)
+        if word == "flush":
+            await self.administer("one.host.flush", host)
+        while word != "flush" and self._judge.tables.hosts[host].findtext("STATE") in _NOT_ENABLED:
+            await self.call(word, "one.host.status", host, 0, word == "bring-back")
+            await asyncio.sleep(POLL_SECONDS)
 
     async def add_files(self) -> None:
         """Import a kernel and a context file, each named after its type."""

@@ -2,13 +2,28 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+import re
+from types import SimpleNamespace
 
 import pytest
 
-from oned.console import forecasts
+from oned.cli import programs
+from oned.cli.command import exit_code
+from oned.console.forms.targets import load_offers
+from oned.model.tables.row_changes import RowChange
+from oned.resources.datastores import measurements
 from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.reactions.fencing import forecasts
+from oned.resources.reactions.fencing.forecast import Group
+from oned.resources.vms.scheduler import scheduling
+from oned.server.probes.survival import Survival
+from oned.transactions.feed import Feed
+from oned.transactions.survival_watch import SurvivalWatch
+from tests.oned.api.conftest import ONEADMIN
 from tests.oned.console.browser import describe, submit
+from tests.oned.resources.support.life_cycle import SPACE
 
 PASSWORD = 'a "b" $c'
 DEVICE = {"FENCE_IP": "192.0.2.7", "FENCE_USERNAME": "root", "FENCE_PASSWORD": PASSWORD}
@@ -148,3 +163,90 @@ async def test_a_vm_that_would_lose_its_data_is_not_protected(admin, one):
     await one("cluster.update", 0, "HA_POLICY=RECREATE", 1)
     counts = (await admin.view(view="availability-counts"))["data"]["counts"]
     assert (counts["protected"], counts["recreated"]) == (0, 1)
+
+
+@pytest.fixture
+async def protected(one):
+    for host in range(2):
+        await one("host.update", host, "FENCE_AGENT=fence_ipmilan", 1)
+    await one("cluster.update", 0, "HA_POLICY=RESTART", 1)
+
+
+@pytest.mark.usefixtures("protected")
+async def test_the_commands_show_the_same_forecast(admin, one, monkeypatch, capsys, tmp_path):
+    async def shown(program, oid):
+        await asyncio.to_thread(exit_code, programs.load(program), program, ["show", str(oid)])
+        section = capsys.readouterr().out.partition("HIGH AVAILABILITY")[2].partition("\n\n")[0]
+        return dict(re.findall(r"(\S.*?) *: (.*\S)", section))
+
+    (tmp_path / "auth").write_text(ONEADMIN)
+    monkeypatch.setenv("ONE_AUTH", str(tmp_path / "auth"))
+    monkeypatch.setenv("ONE_XMLRPC", f"http://127.0.0.1:{admin.api.port}/RPC2")
+    web = await deploy(one, "web")
+    assert (await shown("onecluster", 0))["CAN LOSE ANY HOST"] == "YES"
+    assert await shown("onevm", web) == {
+        "RESTART POLICY": "RESTART",
+        "AFTER A FAILURE": "would restart",
+    }
+    local = await deploy(one, "local", datastore=0)
+    cluster = await shown("onecluster", 0)
+    assert cluster["CAN LOSE ANY HOST"] == "NO"
+    assert cluster["RUNNING VMS"] == "1 would restart, 1 cannot restart"
+    assert cluster["CANNOT RESTART"].startswith("1 of first.")
+    assert (await shown("onevm", local))["BECAUSE"] == "Its files are on host first"
+
+
+async def test_a_blocked_vm_is_a_problem_and_an_unchanged_zone_costs_nothing(admin, one, database):
+    async def findings(*changed):
+        feed.applied([RowChange("vm_pool", oid, None, {}) for oid in changed])
+        await watch.refresh()
+        return [finding.detail for finding in probe.judge({})]
+
+    watch = SurvivalWatch(admin.api.changes, feed := Feed(lambda _tables: None))
+    probe = Survival(watch, lambda: True)
+    web, local = await deploy(one, "web"), await deploy(one, "local", datastore=0)
+    assert (await findings(), watch.forecasts) == ([], [])
+
+    await one("vm.update", local, "HA_POLICY=RESTART", 1)
+    because = "that host cannot be fenced, and it is not on shared storage"
+    assert await findings(local) == [f"VM 1 would not restart if its host failed: {because}"]
+    await one("cluster.update", 0, "HA_POLICY=RESTART", 1)
+    assert (await findings())[0].endswith("cannot be fenced. Also affected: 1")
+    await one("host.update", 0, "FENCE_AGENT=fence_ipmilan", 1)
+    await one("vm.update", local, "HA_POLICY=NONE", 1)
+    assert await findings(local, web) == []
+    assert [probe.count(it) for it in (Group.PROTECTED, Group.BLOCKED)] == [1, 0]
+
+    statements = []
+    database.connection.set_trace_callback(statements.append)
+    assert (await findings(), statements) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("typed", "survival", "store"),
+    [
+        ({}, "It restarts on another host", SHARED),
+        ({"STORAGE": "0"}, "It stays down. Its storage is local to its host.", 0),
+        ({"STORAGE": "0", "HA_POLICY": "RECREATE"}, "It starts again from its images", 0),
+        ({"STORAGE": "100", "HA_POLICY": "NONE"}, "It stays down. Its policy is to wait", SHARED),
+    ],
+)
+@pytest.mark.usefixtures("protected")
+async def test_create_vm_offers_the_storage_and_says_what_a_failure_would_do(
+    admin, one, typed, survival, store
+):
+    changes = admin.api.changes
+    await changes.decide(measurements.record, SHARED, {"outcome": "done", "space": SPACE})
+    template = await one("template.allocate", "NAME=web CPU=1 MEMORY=64")
+    typed = typed | {"NIC0": "none"}
+    (result,) = (await describe(admin, "vm-create", template, **typed))["results"]
+    assert result["survival"].startswith(survival)
+    await accepted(admin, "vm-create", template, **typed)
+    offers = await load_offers(
+        SimpleNamespace(call=lambda: changes.read(same)), only_permitted=False
+    )
+    assert changes.read(scheduling.plan, 0, offers).datastore == store
+
+
+def same(call):
+    return call

@@ -17,7 +17,7 @@ BEGINNINGS = "---- BEGIN SSH2 PUBLIC KEY ----\n" * 7000
 ASKING = [name for name, form in FORMS.items() if form.fields is not Form.fields]
 NEED_A_HOST = {
     *("image-rename", "image-share", "image-owner", "image-persistent"),
-    *("app-import", "vm-restore", "vm-migrate"),
+    *("app-import", "vm-restore", "vm-migrate", "vm-move-storage"),
 }
 """These have fields only for an image, an app or a deployed VM, which these servers cannot make."""
 

@@ -19,7 +19,7 @@ from oned.resources.datastores.model import Datastore, Type
 from oned.resources.hosts.model import ERROR, MONITORED, Host
 from oned.resources.images import model as images
 from oned.template import Template
-from tests.oned.console.browser import describe, submit
+from tests.oned.console.browser import describe
 
 GB = 1024
 
@@ -141,7 +141,7 @@ async def test_flush_says_if_it_has_not_checked_all(
     home = await add_host("home")
     await add_host("other")
     for _ in range(3):
-        await one("vm.deploy", await one("vm.allocate", "CPU=1 MEMORY=1", True), home)
+        await one("vm.deploy", await one("vm.allocate", "CPU=999 MEMORY=1", True), home)
     notes = (await describe(admin, "host-flush", home))["notes"]
     assert notes[2:] == ["Only the first 2 of its 3 VMs were checked."]
 
@@ -150,9 +150,8 @@ async def test_flush_names_the_vms_that_cannot_move(admin, one, add_host):
     home = await add_host("home")
     for name in ("web", "db"):
         await one("vm.deploy", await one("vm.allocate", f"NAME={name} CPU=1 MEMORY=1", True), home)
-    busy = "cannot move. This cannot be done while the state is “Preparing disks”."
-    assert (await describe(admin, "host-flush", home))["notes"] == [f"web {busy}", f"db {busy}"]
-    assert (await submit(admin, "host-flush", home))["notes"] == [f"web {busy}", f"db {busy}"]
+    alone = "cannot move. No other host with the hypervisor dummy is enabled."
+    assert (await describe(admin, "host-flush", home))["notes"] == [f"web {alone}", f"db {alone}"]
 
 
 @pytest.mark.parametrize(

@@ -4,21 +4,26 @@ from __future__ import annotations
 
 import pytest
 
+from oned.controller.maintainer import Maintainer
 from oned.model.calls import tasks
 from oned.model.calls.draft import Draft
 from oned.model.tables import orders
 from oned.resources.datastores import measurements
 from oned.resources.hosts import reports
+from oned.resources.hosts.model import Host
 from oned.resources.reactions import results
 from oned.resources.vms import lifecycle
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.history import transitions
 from oned.resources.vms.methods import backup_queue, due_actions
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import scheduling
+from oned.resources.vms.scheduler import emptying, scheduling
+from oned.resources.vms.scheduler.offers import Offers
 from tests.oned.console.browser import new_key, submit
 from tests.oned.resources.support.backup_zone import RESTIC
 from tests.oned.resources.support.life_cycle import REPORT, SPACE
+
+FLUSH = "Flush for maintenance"
 
 
 class Zone:
@@ -204,27 +209,39 @@ async def test_a_former_owner_learns_nothing_of_the_end(zone, one, alice):
     assert [task["status"] for task in followed] == ["accepted"]
 
 
-@pytest.mark.parametrize("last", ["done", "failed", "partial"])
-async def test_a_flush_ends_with_its_last_vm(zone, one, last):
-    vms = [await zone.boot(name) for name in "ab"]
-    for _ in range(2):  # Only the second begins the flush.
-        await one("host.status", 0, 1)
-    for vm in vms:
-        await one("vm.action", "resched", vm)
-    await one("vm.migrate", 0, 1, True)
+@pytest.mark.parametrize("last", ["done", "cancelled"])
+async def test_a_flush_ends_with_its_last_vm_or_when_the_host_is_enabled(zone, one, last):
+    async def advance():
+        for row in changes.read(emptying.in_progress):
+            await Maintainer(changes, changes.read(offers))._advance(row)
+
+    def offers(call):
+        offered = Offers()
+        offered.put_host(1, call.load(Host, 1))
+        return offered
+
+    changes = zone.admin.api.changes
+    for name in "ab":
+        await zone.boot(name)
+    await one("vm.lock", 1, 1)
+    await one("host.flush", 0)
+    await advance()
+    assert await zone.ends(FLUSH) == [("running", "0 of 2 VMs moved. b: It is locked", None)]
     await zone.finish()
-    assert await zone.ends("Flush") == [("queued", "1 of 2 VMs moved.", None)]
+    assert await zone.ends(FLUSH) == [("queued", "1 of 2 VMs moved. b: It is locked", None)]
+    movers = (await zone.admin.view(view="host", id=0))["data"]["movers"]
+    assert [(vm["name"], vm["standing"]) for vm in movers["rows"]] == [
+        ("b", "BLOCKED"),
+        ("a", "MOVED"),
+    ]
     zone.wait(4)
-    if last == "partial":
-        await one("vm.action", "unresched", 1)
-    else:
-        await one("vm.migrate", 1, 1, True)
-        await zone.answer(last)
-        await zone.finish()
-    ((status, reason, minutes),) = await zone.ends("Flush")
-    assert (status, minutes) == (last, 4)
-    assert reason.startswith("2 of 2 VMs moved." if last == "done" else "1 of 2 VMs moved. b: ")
-    assert await zone.ends("Disable") == [("done", "No VM was moved.", None)]
+    if last == "cancelled":
+        await submit(zone.admin, "host-maintenance-end", 0, BRING_BACK="NO")
+    await one("vm.unlock", 1)
+    for step in (advance, zone.finish, advance):
+        await step()
+    assert await zone.ends(FLUSH) == [(last, "2 of 2 VMs moved." * (last == "done"), 4)]
+    assert Host.load(zone.database, 0).vms == (set() if last == "done" else {1})
 
 
 async def test_each_run_of_a_backup_job_has_its_own_end(zone, one, vm):

@@ -66,7 +66,8 @@ def test_vms_outlive_the_leader_and_a_second_run_only_repairs(zone):
     def total(pool, tag):
         return sum(map(int, ids(f"{pool}pool.info", path=f"//{tag}")))
 
-    assert (total("host", "USED_DISK"), total("datastore", "USED_MB")) == (4 * 1024, 1024)
+    assert (total("host", "USED_DISK"), total("datastore", "USED_MB")) == (0, 5 * 1024)
+    assert sum(map(int, ids("cluster.ha", 0, path="HOST/PROTECTED"))) == 4
     settle(lambda: total("host", "USED_MEMORY") < 4 * 0.3 * 512 * 1024)
 
     # As `make cloud` does before it adds real hosts to the default cluster.

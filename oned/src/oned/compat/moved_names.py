@@ -98,6 +98,12 @@ NAMES = {
     "oned.cli.toolkit.resource:connected": "oned.cli.toolkit.connection:connected",
     "oned.cli.toolkit.resource:print_document": "oned.cli.toolkit.documents:print_document",
     "oned.config.kinds:YesNo": "oned.template.types:Boolean",
+    "oned.console.views.availability:inherited_policy": (
+        "oned.resources.reactions.fencing.forecast:inherited_policy"
+    ),
+    "oned.console.views.availability:known_outlook": (
+        "oned.resources.reactions.fencing.forecast:known_outlook"
+    ),
     "oned.console.forms.vm_base:OF_NETWORKS": "oned.compat.retired:OF_NETWORKS",
     "oned.console.forms.vm_new:unfiltered": "oned.compat.console_forms:unfiltered",
     "oned.console.peers:PATH": "oned.console.compat:PATH",

@@ -15,14 +15,13 @@ from oned.console.viewer import Viewer
 from oned.console.views.base import Id, Json
 from oned.console.views.vms import user_inputs
 from oned.errors import TemplateError
-from oned.model.calls.failures import Code, Failure, FailureKind, wrong_parameter
+from oned.model.calls.failures import wrong_parameter
 from oned.resources.vms.methods import actions as vm_actions
 from oned.template import Template
 
 ENABLE = 0
 DISABLE = 1
 _RETRY = 2
-_REFUSALS_SHOWN = 5
 
 
 class Action(Struct, forbid_unknown_fields=True):
@@ -47,15 +46,11 @@ class Action(Struct, forbid_unknown_fields=True):
 async def carry_out(viewer: Viewer, asked: Action) -> Json:
     """Run an action through the API, and return a dict with ``id`` and ``notes``.
 
-    ``id`` is the ID that the API returned, such as a new VM's. For "flush", which disables a host
-    and reschedules its VMs, it is the host's ID, and ``notes`` lists the VMs that stay. Other
-    actions have no notes.
+    ``id`` is the ID that the API returned, such as a new VM's. ``notes`` is empty.
 
     Raises:
         Failure: the action is invalid, the API refused, or the outcome is unknown.
     """
-    if asked.action == "flush":
-        return {"id": asked.id, "notes": await _flush(viewer, asked.id)}
     return {"id": await viewer.write(*_call(viewer, asked)), "notes": []}
 
 
@@ -79,8 +74,8 @@ def _call(viewer: Viewer, asked: Action) -> tuple[str, *tuple[str | int, ...]]:
             return "one.vm.recover", oid, _RETRY
         case "enable" | "disable":
             return "one.host.status", oid, ENABLE if asked.action == "enable" else DISABLE
-        case "fenced":
-            return "one.host.fenced", oid
+        case "fenced" | "flush":
+            return f"one.host.{asked.action}", oid
         case "transfer":
             return "one.zone.transferleader", viewer.services.zone_id, oid
         case name if name in vm_actions.names():
@@ -111,23 +106,3 @@ def _answers(viewer: Viewer, template: etree._Element, given: dict[str, str]) ->
         except TemplateError as error:
             raise wrong_parameter(f"{name}: {error}") from None
     return extra.to_text()
-
-
-async def _flush(viewer: Viewer, oid: int) -> list[str]:
-    """Disable a host, and mark its VMs for rescheduling. This is idempotent.
-
-    Returns:
-        Notes on the VMs for which the API refused, and which stay on the host.
-    """
-    await viewer.write("one.host.status", oid, DISABLE)
-    refusals = []
-    for vm_id in viewer.document("one.host.info", oid).findall("VMS/ID"):
-        try:
-            await viewer.write("one.vm.action", "resched", int(vm_id.text or 0))
-        except Failure as failure:
-            if failure.kind is not FailureKind.REFUSED or failure.code is Code.AUTHENTICATION:
-                raise
-            refusals.append(f"VM {vm_id.text} stays: {failure.text}")
-    if more := refusals[_REFUSALS_SHOWN:]:
-        refusals[_REFUSALS_SHOWN:] = [f"{len(more)} more VMs stay."]
-    return refusals

@@ -94,9 +94,10 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         shown["notes"] += map(wording.sentence, verdict.warnings)
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
         if (failure := verdict.failure) is None:
+            effects = await form.forecast(call)
             await results.add_to(shown, form, verdict.drafted)
             shown["notes"] += await backup_obstacles.notes_on_change(viewer, verdict.drafted)
-            shown["notes"] += await form.forecast(call)
+            shown["notes"] += effects
     except Failure as error:
         failure = error
     except TemplateError as error:

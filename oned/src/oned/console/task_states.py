@@ -16,14 +16,16 @@ from oned.console.names import Names, kinds
 from oned.console.viewer import Viewer
 from oned.model.calls.tasks import TASKS, Handle, Status, Subject, Task
 from oned.model.pools import objects
-from oned.resources.hosts import flushes
+from oned.resources.hosts import maintenance
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.history import lines
 from oned.resources.vms.history.events import FIREWALL, Stage
 from oned.resources.vms.history.lines import Line
 from oned.resources.vms.methods import endings
 from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import emptying
 from oned.transactions.fair_scheduling import pause
+from oned.transactions.slicing import finish
 
 UNFINISHED = ("running", "queued")
 _PRECEDENCE = (*UNFINISHED, "failed", "refused", "cancelled", "accepted", "partial", "done")
@@ -86,17 +88,19 @@ class TaskStates:
         """Return the state of one task."""
         noun, oid, number = handle
         if noun == "vm":
-            return await self._in_log(names, oid, range(number, number + 1)) or _UNKNOWN
+            return await self._in_log(names, oid, number) or _UNKNOWN
         reader = self._viewer.services.database.reader
         if not noun or (task := TASKS.get(reader, number)) is None:
             return _UNKNOWN
-        if task.subject == Subject.HOST:
-            return await self._of_flush(names, task)
+        if task.subject == Subject.HOST and task.detail.startswith("{"):
+            return TaskState("done")  # Release 0.6 stored a list of VMs with each change of status.
         if names.of(noun, oid) is None and objects.read_body(reader, kinds()[noun], oid):
             return _UNKNOWN
         state = of_row(task)
         if task.status != Status.RUNNING:
             return state
+        if task.subject == Subject.HOST:
+            return await self._of_maintenance(names, task)
         if task.subject == Subject.BACKUPJOB and (job := BackupJob.load(reader, oid)):
             ended = len(job.updated_vms | job.error_vms)
             total = ended + len(job.outdated_vms | job.backing_up_vms)
@@ -104,14 +108,9 @@ class TaskStates:
             return state._replace(reason=progress, percent=100 * ended // max(total, 1))
         return state._replace(busy=(noun, oid))
 
-    async def _in_log(
-        self, names: Names, oid: int, numbers: range, flush: tuple[int, int] | None = None
-    ) -> TaskState | None:
-        """Return the state of the first task that begins in these lines of a VM's log, or None.
-
-        With ``flush``, a user's ID and a deadline, only their rescheduling before then counts.
-        """
-        key = oid, numbers, self._journal.of(Vm.KIND.table, oid)
+    async def _in_log(self, names: Names, oid: int, number: int) -> TaskState | None:
+        """Return the state of the task that begins in this line of a VM's log, or None."""
+        key = oid, number, self._journal.of(Vm.KIND.table, oid)
         if key in self._former:
             return self._cache.setdefault(key, self._former[key])
         await pause()
@@ -119,41 +118,30 @@ class TaskStates:
             return None
         call = self._viewer.call()
         state = None
-        for line in lines.since(call.reader, oid, numbers.start):
-            if line.number not in numbers or (flush and line.time > flush[1]):
-                break
-            if flush is None or _is_rescheduling(line, flush[0]):
-                state = of_ending(oid, line, endings.find(call, oid, line))
-                if state.status != "done" and line.start and line.start.kind == FIREWALL:
-                    return state  # Rules come into force without a change of the VM.
-                break
+        line = next(lines.since(call.reader, oid, number), None)
+        if line and line.number == number:
+            state = of_ending(oid, line, endings.find(call, oid, line))
+            if state.status != "done" and line.start and line.start.kind == FIREWALL:
+                return state  # Rules come into force without a change of the VM.
         return self._cache.setdefault(key, state)
 
-    async def _of_flush(self, names: Names, task: Task) -> TaskState:
-        """Return the state of the flush that followed a host's change of status; else "done"."""
-        change, numbers = flushes.read(self._viewer.services.database.reader, task)
-        flush = change.uid, task.began + flushes.MARKING_SECONDS
-        moves = {
-            oid: move
-            for oid in change.vms
-            if (move := await self._in_log(names, oid, numbers, flush))
-        }
-        if not moves:
-            return TaskState("done", "No VM was moved." if change.vms else "")
-        state = _combined(list(moves.values()))
-        moved = sum(move.status == "done" for move in moves.values())
-        reason = f"{moved} of {len(change.vms)} VMs moved."
-        if state.reason:
-            oid = next(oid for oid, move in moves.items() if move[:2] == state[:2])
-            reason += f" {names.of('vm', oid)}: {state.reason}"
-        is_partial = state.status in ("done", "cancelled") and 0 < moved < len(change.vms)
-        status = "partial" if is_partial else state.status
-        percent = 100 * moved // len(change.vms) if status in UNFINISHED else None
-        return TaskState(status, reason, task.began, state.ended, percent, "Flush")
+    async def _of_maintenance(self, names: Names, task: Task) -> TaskState:
+        """Return the progress of a host's running round of maintenance, with one reason to wait."""
+        call = self._viewer.call()
+        if not (row := maintenance.load(call, task.oid)):
+            return _UNKNOWN
+        progresses = await finish(emptying.report(call, row))
+        moved, total = emptying.counts(progresses)
+        stuck = [oid for oid, it in progresses.items() if it.standing in emptying.STUCK]
+        reason = emptying.summary(progresses)
+        if stuck and (name := names.of("vm", stuck[0])):
+            reason += f" {name}: {messages.plain(progresses[stuck[0]].text)}"
+        status = "queued" if stuck and moved + len(stuck) == total else "running"
+        return TaskState(status, reason, task.began, percent=100 * moved // max(total, 1))
 
 
 def of_row(task: Task) -> TaskState:
-    """Convert the stored task of an image or a backup job."""
+    """Convert the stored task of an image, a backup job or a host."""
     return TaskState(
         Status(task.status).name.lower(),
         messages.plain(task.detail).replace(" | ", ". "),
@@ -180,12 +168,6 @@ def of_ending(oid: int, first: Line, ending: endings.Ending) -> TaskState:
         busy=("vm", oid) if ending.status == "open" else None,
         errors=tuple(("vm", number) for number in ending.errors),
     )
-
-
-def _is_rescheduling(line: Line, uid: int) -> bool:
-    """Return True if the line records that this user marked the VM for rescheduling."""
-    is_marked = any((event.kind, event.stage) == ("resched", Stage.QUEUED) for event in line.events)
-    return is_marked and line.start is not None and line.start.uid == uid
 
 
 def _combined(states: list[TaskState]) -> TaskState:

@@ -60,6 +60,7 @@ _METHODS = {
     "groupquota.update": "Set the default quota of groups",
     "ha.evacuate": "Move off a failed host",
     "host.fenced": "Confirm fencing",
+    "host.flush": "Flush for maintenance",
     "host.forget": "Forget a host's SSH keys",
     "host.introduce": "Exchange SSH keys between hosts",
     "host.scan": "Fetch a host's SSH key",

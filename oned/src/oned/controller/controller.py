@@ -21,6 +21,7 @@ from oned.controller import (
     firewalls,
     journal_cleaner,
     leap_recorder,
+    maintainer,
     markets,
     network_updater,
     planner,
@@ -90,6 +91,7 @@ FOLLOWED = frozenset(
         _VMS,
         PROGRESS.name,
         MARKS.name,
+        maintainer.TABLE,
         *markets.TABLES,
         planner.TABLE,
         FENCES.name,
@@ -129,6 +131,7 @@ class _Leadership:
         self._offers = Offers()
         self._scheduler = Scheduler(changes, self._offers)
         self._rescheduler = Rescheduler(changes, self._offers)
+        self._maintainer = maintainer.Maintainer(changes, self._offers)
         self._planner = planner.Planner(changes, self._offers, tasks)
         self.host_fencer = HostFencer(changes, self._offers, tasks, host_probe)
         self._firewalls = firewalls.Firewalls(changes, links, tasks)
@@ -187,6 +190,7 @@ class _Leadership:
         self._tasks.start("scheduling windows", self._scheduler.close_windows)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
         self._tasks.start("marked VMs", self._rescheduler.run)
+        self._tasks.start("maintenance", self._maintainer.run)
         self._tasks.start("scheduled actions", self._timetable.run)
         self._tasks.start("leaps of the clocks", self._record_leaps)
         self._tasks.start("backup jobs", self._job_timetable.run)
@@ -245,6 +249,8 @@ class _Leadership:
             self._markets.row_changed(change)
         elif change.table == MARKS.name:
             self._rescheduler.marks_changed()
+        elif change.table == maintainer.TABLE:
+            self._maintainer.rows_changed()
         elif change.table == PROGRESS.name:
             if change.before is None:  # the level was raised
                 self._data_migrator.resume()

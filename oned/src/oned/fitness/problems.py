@@ -541,6 +541,16 @@ VM_BACKUPS = Problem(
     " schedule whose author is disabled.",
 )
 
+VM_BLOCKED = Problem(
+    "vm_blocked",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "A running VM whose HA_POLICY is to restart would stay down if its host failed",
+    "Repair the cause in 'onevm show', or set the VM's HA_POLICY to NONE: see"
+    " docs/how-to/survive-host-failures.md.",
+    after_seconds=5.0,
+)
+
 VM_RECORDS = Problem(
     "vm_records",
     Severity.DEGRADED,
@@ -608,6 +618,14 @@ HOST_OFFLINE = Problem(
     Subject.OBJECTS,
     "An offline host has VMs",
     "Enable the host, or recover its VMs.",
+)
+
+HOST_NOT_EMPTIED = Problem(
+    "host_not_emptied",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "A host in maintenance has VMs that cannot leave it",
+    "Repair the causes in 'onehost show' and flush the host again, or enable it.",
 )
 
 HOSTS_BOOKED = Problem(

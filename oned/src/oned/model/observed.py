@@ -30,6 +30,8 @@ class Observed:
     """The VMs whose records could not be written."""
     samples: Samples = field(default_factory=Samples)
     """Unlike the rest, these are on every server and outlast a term."""
+    forecasts: object = None
+    """The server's ``Forecasts`` of what the failure of each host would do."""
     federation: Callable[[], Mapping[str, Any] | None] = lambda: None
     """Returns the section ``federation`` of ``/status``, which has the zones' lag."""
     recovery: Callable[[], object] = lambda: None

@@ -15,6 +15,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from prometheus_client import CollectorRegistry
+
 from oned import controller
 from oned.api import auditor
 from oned.api.channels.publisher import Publisher
@@ -57,6 +59,7 @@ from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.server.moves.mover import Mover
 from oned.server.probes import catalogue as probes
+from oned.server.probes import survival
 from oned.server.probes.conditions import Conditions
 from oned.server.probes.identity_providers import Ldap, OpenId
 from oned.server.probes.names import Names
@@ -71,6 +74,7 @@ from oned.telemetry.admin import AdminServer
 from oned.telemetry.cloud_scrapes import CloudScrapes
 from oned.transactions.feed import Feed
 from oned.transactions.problem_index import ProblemIndex
+from oned.transactions.survival_watch import SurvivalWatch
 
 
 @dataclass(slots=True)
@@ -296,7 +300,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         _build_samples(api, node, environment),
         Publisher(api.changes, feed),
         archiver,
-        _build_problem_displays(node, api, feed, report),
+        _build_problem_displays(node, api, feed, report, metrics.registry),
         federation,
         follower,
         auditor.Auditor(api.internals.dispatcher),
@@ -332,7 +336,11 @@ def _build_address_probes(
 
 
 def _build_problem_displays(
-    node: Node, api: ApiServer, feed: Feed, status: Callable[[], dict[str, object]]
+    node: Node,
+    api: ApiServer,
+    feed: Feed,
+    status: Callable[[], dict[str, object]],
+    registry: CollectorRegistry,
 ) -> Console:
     """Add the probes that list the zone's problems to the node, and return the web console.
 
@@ -351,7 +359,9 @@ def _build_problem_displays(
     shared = api.changes.services
     index = ProblemIndex(api.changes, feed)
     node.fitness.add(Conditions(shared, report, is_readable), Objects(index, is_readable))
-    node.fitness.add(Ldap(shared), OpenId(shared))
+    blocked_vms = survival.Survival(SurvivalWatch(api.changes, feed), is_readable)
+    survival.add_metrics(registry, blocked_vms.count)
+    node.fitness.add(Ldap(shared), OpenId(shared), blocked_vms)
     return Console(api, feed, report, index)
 
 

@@ -16,6 +16,7 @@ fair_scheduling   shares the event loop among users; ``slicing`` and ``templates
 hashing           computes slow password hashes in threads
 outbox            adds the jobs of hooks to a change
 feed              reports applied row changes to listeners, such as the ``problem_index``
+survival_watch    renews the leader's forecasts of which VMs would survive their host
 audit             adds an audit record to a change; ``audit_trimming`` deletes old records
 effects           runs a call's side effects, such as granting ``restart_permits``
 services          the shared state: the ``database``, the key ``vault`` and ``streams`` to hosts

@@ -25,6 +25,7 @@ from oned.model.observed import Observed
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
 from oned.model.tables.rows import Key
+from oned.resources.reactions.fencing.forecasts import Forecasts
 from oned.transactions.audit import Audit
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.fair_scheduling import Turns
@@ -125,6 +126,7 @@ class TransactionServices:
         self.hasher = Hasher()
         self.vault = Vault(keys)
         self.observed.key_file = self.vault.read
+        self.forecasts = self.observed.forecasts = Forecasts(database.table_version, sources.now)
         self.sources = sources
         self.zone = Followed(database, attributes.TABLE, ZoneState.read, zones.KIND.table)
         self._rules = Followed(database, rules.TABLE, self._read_rules)

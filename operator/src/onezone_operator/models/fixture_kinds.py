@@ -43,8 +43,10 @@ class HostSpec(FixtureSpec):
     driver: Literal["kvm", "qemu", "dummy"] | None = None
     """Its IM_MAD and VM_MAD. A new host has kvm."""
 
-    state: Literal["Enabled", "Disabled", "Offline"] | None = None
-    """Disabled: it gets no new VMs. Offline: it is not monitored either."""
+    state: Literal["Enabled", "Disabled", "Maintenance", "Offline"] | None = None
+    """Disabled: it gets no new VMs. Maintenance: its VMs also move to other hosts.
+    Offline: it gets none, and is not monitored.
+    """
 
 
 class Finding(Model):

@@ -16,12 +16,14 @@ from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts.model import ERROR, MONITORED, Capacity, Host
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
 from oned.resources.vms.methods import display
-from oned.resources.vms.model import Vm
+from oned.resources.vms.model import HistoryRecord, Vm
 from oned.resources.vms.scheduler import choice
+from oned.template import Template
 from tests.oned.resources.support import storage_zone
 from tests.oned.resources.support.decisions import METHODS, ONEADMIN, Known, new_call
 
 COUNT = 1000
+SIZE = "CPU=1 MEMORY=1"
 
 
 class Large(Known):
@@ -30,7 +32,9 @@ class Large(Known):
     def __init__(self) -> None:
         super().__init__()
         for oid in range(COUNT):
-            vm = Vm(oid=oid, name="vm", stime=1, state=3, lcm_state=3)
+            vm = Vm(oid=oid, name="vm", stime=1, state=3, lcm_state=3, spec=Template.parse(SIZE))
+            place = {"hid": oid, "hostname": f"h{oid}", "cid": 0, "ds_id": 0}
+            vm.record = HistoryRecord(oid=oid, stime=1, vm_mad="dummy", tm_mad="ssh", **place)
             home = Placement(oid, 1, "home", oid, "", 0, "dummy", 0, "ssh", 1, 1, 0, 0)
             self.write(
                 [

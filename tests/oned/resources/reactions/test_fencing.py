@@ -277,6 +277,7 @@ def test_headroom_counts_whole_vms(zone):
             "*/CAN_LOSE_A_HOST/text() | */WITHOUT_ROOM/text()"
         )
 
+    zone.update("cluster", "HA_POLICY=NONE")
     zone.deploy(cpu=3)
     zone.deploy(host=B, cpu=2)
     assert shown() == ["YES", "0", "0", "0"]

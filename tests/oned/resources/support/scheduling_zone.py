@@ -3,11 +3,12 @@
 from lxml import etree
 
 from oned.model.calls.failures import Failure
+from oned.model.calls.slices import at_once
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import planning, plans, rescheduling, scheduling
+from oned.resources.vms.scheduler import emptying, planning, plans, rescheduling, scheduling
 from oned.resources.vms.scheduler.offers import Offers
 from tests.oned.resources.support import fencing_zone
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
@@ -63,6 +64,30 @@ class Zone(fencing_zone.Zone):
         screening = self.known.decide(rescheduling.screen, vm, offers)
         list(screening.slices)
         return self.known.decide(rescheduling.choose_host, vm, offers, screening)
+
+    def maintain(self, host=0, *, finishes=True):
+        """Run the leader's loop until nothing changes. Return each VM's standing and text."""
+        decide = self.known.decide
+        for _ in range(6 if finishes else 1):
+            for row in decide(emptying.in_progress):
+                for vm in decide(emptying.subjects, row):
+                    decide(emptying.explain, row, vm, self._try_move(row, vm))
+                decide(emptying.settle, row, at_once(decide(emptying.report, row)))
+            if finishes:
+                self.run()
+        report = etree.fromstring(self.call("host.maintenance", host))
+        return {int(vm[0].text): (vm[2].text, vm[3].text) for vm in report.iterfind("VM")}
+
+    def _try_move(self, row, vm):
+        decide, offers = self.known.decide, self.offers()
+        try:
+            if decide(emptying.is_due, row, vm):
+                list((screening := decide(rescheduling.screen, vm, offers)).slices)
+                if (host := decide(emptying.plan, row, vm, offers, screening)) is not None:
+                    decide(emptying.carry_out, row, vm, host)
+        except Failure as failure:
+            return failure.reason
+        return ""
 
     def explained(self, method, *arguments):
         stream = self.call(method, *arguments, caller=ALICE)

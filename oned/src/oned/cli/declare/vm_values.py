@@ -10,6 +10,13 @@ from oned.model.vm_states import ACTIVE, State
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
+OUTLOOKS = {
+    "PROTECTED": "would restart",
+    "RECREATED": "would restart without data",
+    "BLOCKED": "cannot restart",
+    "UNPROTECTED": "would wait for the host",
+}
+"""What would become of a running VM if its host failed, by the API's word for it."""
 LAST_RECORD = "HISTORY_RECORDS/HISTORY[last()]"
 
 _STATES = {str(each.value[0]): each.name for each in State} | {str(ACTIVE): "ACTIVE"}

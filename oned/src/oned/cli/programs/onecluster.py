@@ -24,6 +24,7 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import count, local_time, number, numbered, text
+from oned.cli.declare.vm_values import OUTLOOKS
 from oned.template import cpu_models
 
 if TYPE_CHECKING:
@@ -96,12 +97,27 @@ def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_El
     return value
 
 
-def _without_room(summary: _Element) -> str | None:
-    """List how many VMs of each host would fit nowhere else, as "2 of host1"; None if all fit."""
-    counts = (
-        (host.findtext("NAME"), number(host, "WITHOUT_ROOM")) for host in summary.itersiblings()
-    )
+def _by_host(summary: _Element, tag: str) -> str | None:
+    """List each host's number of VMs in the element ``tag``, as "2 of host1"; None if all are 0."""
+    counts = ((host.findtext("NAME"), number(host, tag)) for host in summary.itersiblings())
     return ", ".join(f"{vms} of {host}" for host, vms in counts if vms) or None
+
+
+def _outlooks(summary: _Element) -> str | None:
+    """Count the running VMs by what their host's failure would do; None if there are none."""
+    counts = (
+        (sum(number(host, tag) for host in summary.itersiblings()), words)
+        for tag, words in OUTLOOKS.items()
+    )
+    listed = ", ".join(f"{vms} {words}" for vms, words in counts if vms)
+    is_outdated = summary.findtext("OUTDATED") == "YES"
+    return (listed and listed + " (without the latest changes)" * is_outdated) or None
+
+
+def _blocked(summary: _Element) -> str | None:
+    """List how many VMs of each host should restart but cannot, as "2 of host1"; None if none."""
+    listed = _by_host(summary, "BLOCKED")
+    return listed and f"{listed}. See why with: onevm show"
 
 
 def _without_agent(summary: _Element) -> str | None:
@@ -158,7 +174,9 @@ PROGRAM = Program(
                 ("HA_POLICY", text("POLICY")),
                 ("HA_BLOCKLIST", text("BLOCKLIST")),
                 ("CAN LOSE ANY HOST", text("CAN_LOSE_A_HOST")),
-                ("VMS WITHOUT ROOM", _without_room),
+                ("RUNNING VMS", _outlooks),
+                ("CANNOT RESTART", _blocked),
+                ("VMS WITHOUT ROOM", lambda summary: _by_host(summary, "WITHOUT_ROOM")),
                 ("NO FENCE AGENT", _without_agent),
                 ("UNSAFE NFS MOUNTS", _with_unsafe_mounts),
             ),

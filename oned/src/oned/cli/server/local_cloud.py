@@ -20,6 +20,8 @@ HOSTS = tuple(f"sim-{number}" for number in range(3))
 VMS = tuple(f"{NAME}-vm-{number}" for number in range(3))
 BACKUPS, PUBLIC, PRIVATE = (f"{NAME}-{word}" for word in ("backups", "public", "dev"))
 """A datastore and two networks of ``local_examples``."""
+SHARED = f"{NAME}-shared"
+"""The system datastore from which the VMs can restart on another host."""
 SCREEN = "GRAPHICS = [TYPE = VNC]"
 SIMULATED_ONLY = f'SCHED_REQUIREMENTS = "HYPERVISOR = \\"{DUMMY}\\""'
 
@@ -31,6 +33,9 @@ _NETWORK = f"""
     GATEWAY = 10.0.0.1
     AR = [TYPE = IP4, IP = 10.0.0.10, SIZE = 240]
 """
+_SHARED = "TYPE = SYSTEM_DS\nTM_MAD = shared"
+_FENCE_DEVICE = "FENCE_AGENT = fence_dummy"
+_APPEND = 1
 _IMAGE = "TYPE = OS\nSIZE = 1024\nFORMAT = qcow2\nDEV_PREFIX = vd"
 _TEMPLATE = f"""
     CPU = 0.25
@@ -38,6 +43,7 @@ _TEMPLATE = f"""
     DISK = [IMAGE = {NAME}, IMAGE_UNAME = oneadmin]
     NIC = [NETWORK = {NAME}, NETWORK_UNAME = oneadmin]
     CONTEXT = [NETWORK = YES, SET_HOSTNAME = "$NAME"]
+    HA_POLICY = RESTART
     {SIMULATED_ONLY}
 """
 
@@ -64,7 +70,7 @@ class DemoCloud:
     more: str = ""
 
     def advance(self) -> str | None:
-        """Create the missing hosts, network, datastore, image, template and VMs, without waiting.
+        """Create the missing hosts, network, datastores, image, template and VMs, without waiting.
 
         If the zone has real hosts, the demo's objects are moved to a cluster of their own. Returns
         a description of what must be awaited before the next call, or None when done.
@@ -72,11 +78,17 @@ class DemoCloud:
         for name in HOSTS:
             if self.find("host", name) is None:
                 self.client.call("one.host.allocate", name, DUMMY, DUMMY, _DEFAULT_CLUSTER)
+        if self.find("template") is None:
+            for host in self._pool("host"):
+                if host.findtext("NAME") in HOSTS and host.findtext("VM_MAD") == DUMMY:
+                    self.client.call("one.host.update", id_of(host), _FENCE_DEVICE, _APPEND)
         self.ensure("vn", _NETWORK, _DEFAULT_CLUSTER)
         datastore = self.ensure("datastore", _DATASTORE, _DEFAULT_CLUSTER)
+        shared = self.ensure("datastore", _SHARED, _DEFAULT_CLUSTER, name=SHARED)
         self.separate()
-        if datastore.findtext("TOTAL_MB") == "0":
-            return f"datastore {NAME} is not monitored"
+        for store in (datastore, shared):
+            if store.findtext("TOTAL_MB") == "0":
+                return f"datastore {store.findtext('NAME')} is not monitored"
         if self.ensure("image", _IMAGE, id_of(datastore)).findtext("STATE") == _IMAGE_LOCKED:
             return f"image {NAME} is locked"
         template = self.ensure("template", _TEMPLATE + self.more)
@@ -113,6 +125,7 @@ class DemoCloud:
             for member, kind, sign, start, names in (
                 ("host", "host", "VM_MAD", DUMMY, HOSTS),
                 ("datastore", "datastore", "DS_MAD", DUMMY, (NAME, BACKUPS)),
+                ("datastore", "datastore", "TM_MAD", "shared", (SHARED,)),
                 ("vnet", "vn", "BRIDGE", NAME, (NAME, PUBLIC, PRIVATE)),
             )
             for candidate in self._pool(kind)

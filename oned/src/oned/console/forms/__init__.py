@@ -12,7 +12,8 @@ handler validates it, first in a *dry run* that commits nothing. Before the subm
 - ``dependencies``, ``flushes`` and ``subnets`` support the forms for sharing, hosts and networks.
 - ``migration_plans`` previews the migration of several VMs, to the hosts from ``targets``.
 - ``user_schedules`` names the schedules that stop with an account.
-- ``availability`` has the forms for fence devices and restart policies.
+- ``availability`` has the forms for fence devices and restart policies, and ``vm_storage`` those
+  that choose a VM's system datastore.
 - The ``vm_*`` modules are about VMs, and each other module has the forms for the objects in its
   name.
 """

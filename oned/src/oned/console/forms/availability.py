@@ -18,6 +18,7 @@ from oned.console.forms.vm_base import VmForm
 from oned.console.views import availability
 from oned.console.views.objects import template_of
 from oned.model.common import verbs
+from oned.resources.reactions.fencing import forecast
 from oned.resources.settings import ha_settings
 from oned.resources.vms.ha import policy
 from oned.resources.vms.model import Vm
@@ -152,7 +153,7 @@ class SetVmPolicy(_SetPolicy, VmForm):
 
     def _inherited(self) -> str:
         """Return the policy of the VM's cluster, or "" if the user cannot know it."""
-        return availability.inherited_policy(self.viewer.call(), self.vm)
+        return forecast.inherited_policy(self.viewer.call(), self.vm)
 
     def notes(self) -> list[str]:
         """Return a note if the VM's files would keep the chosen policy from restarting it."""
@@ -161,7 +162,7 @@ class SetVmPolicy(_SetPolicy, VmForm):
         call = self.viewer.call()
         changed = call.load(Vm, self.id)
         changed.template.set("HA_POLICY", self.values["HA_POLICY"])
-        reasons = availability.known_outlook(call, changed).obstacles.values()
+        reasons = forecast.known_outlook(call, changed).obstacles.values()
         return [f"{reason}, so it would still wait for that host." for reason in reasons]
 
     def call(self) -> ApiCall:

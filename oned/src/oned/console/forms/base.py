@@ -15,6 +15,7 @@ from typing import Any, ClassVar, TypeAlias
 from oned.console.forms.fields import Field, Refused, explain
 from oned.console.viewer import Viewer
 from oned.model.calls.failures import Failure
+from oned.resources.vms.model import Vm
 from oned.template import Template, types
 
 FORMS: dict[str, type[Form]] = {}
@@ -135,6 +136,13 @@ class Form:
         The preview calls this only if the dry run, if there is one, did not refuse the call.
         """
         return []
+
+    def survival(self, vm: Vm) -> str:  # noqa: ARG002
+        """Return what its host's failure would do to a VM that the form creates; by default "".
+
+        The preview calls this after ``forecast``.
+        """
+        return ""
 
     async def describe_several(self, ids: Sequence[int]) -> dict[str, Any]:  # noqa: ARG002
         """Return shared ``fields``, and ``previews`` by ID, for objects that affect each other.

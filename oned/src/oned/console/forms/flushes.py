@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import math
-
 from oned.console import messages
 from oned.console.forms.targets import load_offers
 from oned.console.names import Names
@@ -21,31 +19,21 @@ _REJECTIONS_MAX = 10_000
 _SHOWN = 5
 
 
-async def obstacles(viewer: Viewer, host_id: int) -> dict[int, str]:
-    """Simulate moving a host's VMs, and return the reason, by VM ID, for each that would stay.
-
-    VMs that can move use up capacity for those after them. At most ``EXAMINED_MAX`` are examined.
-    """
-    reasons, _ = await _simulate(viewer, host_id)
-    return reasons
-
-
 async def forecast(viewer: Viewer, host_id: int) -> list[str]:
     """Return sentences on a host's VMs that cannot move, and on any that were not examined."""
     count = len(viewer.call().load(Host, host_id).vms)
-    reasons, examined = await _simulate(viewer, host_id, _REJECTIONS_MAX)
+    reasons, examined = await _simulate(viewer, host_id)
     sentences = notes(viewer, reasons)
     if examined < count:
         sentences.append(f"Only the first {examined:,} of its {count:,} VMs were checked.")
     return sentences
 
 
-async def _simulate(
-    viewer: Viewer, host_id: int, rejections_max: float = math.inf
-) -> tuple[dict[int, str], int]:
+async def _simulate(viewer: Viewer, host_id: int) -> tuple[dict[int, str], int]:
     """Return the reason, by ID, for each VM that would stay, and the number of VMs examined.
 
-    Stops early once the VMs that stay, times the other hosts, exceed ``rejections_max``.
+    VMs that can move use up capacity for those after them. Stops early once the VMs that stay,
+    times the other hosts, exceed ``_REJECTIONS_MAX``.
     """
     call = viewer.call()
     vm_ids = sorted(call.load(Host, host_id).vms)[:EXAMINED_MAX]
@@ -60,7 +48,7 @@ async def _simulate(
                 await pause()
         except Failure as failure:
             reasons[oid] = failure.reason
-            if len(reasons) * len(offers.hosts) > rejections_max:
+            if len(reasons) * len(offers.hosts) > _REJECTIONS_MAX:
                 return reasons, examined
         await pause()
     return reasons, len(vm_ids)

@@ -15,7 +15,6 @@ from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.fields import Field, options_of
 from oned.console.viewer import parse
 from oned.model.calls import wording
-from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.model.tables.orders import DUMMY
 from oned.resources.hosts.model import DRIVERS, Host
 from oned.template import types
@@ -105,31 +104,33 @@ class Check(Form):
         return [summary, *skipped] if count or skipped else []
 
 
-class Flush(Disable):
+class Flush(Form):
     NAME = "host-flush"
-    TITLE = "Flush"
-    WARNING = "This disables the host, and lets the scheduler move its VMs to other hosts."
+    TITLE = "Flush for maintenance"
+    WARNING = "This disables the host, and moves its VMs to other hosts until you enable it again."
+
+    def call(self) -> ApiCall:
+        """Build the call that puts the host into maintenance."""
+        return ApiCall("one.host.flush", self.id)
 
     async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
         """Return notes on the VMs that the scheduler could not move off the host."""
         return await flushes.forecast(self.viewer, self.id)
 
-    async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Mark the VMs of the host ``answer`` for rescheduling. Return notes on those that stay.
 
-        A VM for which no host fits yet is marked too, so that it leaves once it can. If the API
-        refuses to mark a VM, that only adds a note.
-        """
-        staying = await self.viewer.charged(flushes.obstacles(self.viewer, answer))
-        for vm_id in self.viewer.document("one.host.info", answer).findall("VMS/ID"):
-            oid = int(vm_id.text or 0)
-            try:
-                await send(ApiCall("one.vm.action", "resched", oid))
-            except Failure as failure:
-                if failure.kind is not FailureKind.REFUSED or failure.code is Code.AUTHENTICATION:
-                    raise
-                staying[oid] = failure.reason
-        return flushes.notes(self.viewer, staying)
+class EndMaintenance(Form):
+    NAME = "host-maintenance-end"
+    TITLE = "Enable"
+    EDITS = False
+
+    def fields(self) -> Iterator[Field]:
+        """Ask whether the VMs that have left should return."""
+        hint = "Either way, the maintenance ends, and no more VMs leave the host."
+        yield Field("BRING_BACK", "Bring its VMs back", types.BOOLEAN, "YES", hint)
+
+    def call(self) -> ApiCall:
+        """Build the call that enables the host."""
+        return ApiCall("one.host.status", self.id, _ENABLE, self.flag("BRING_BACK"))
 
 
 class Fenced(Form):

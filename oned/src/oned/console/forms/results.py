@@ -109,6 +109,7 @@ async def _add_results(
                 "owner": f"{subject.uname} / {subject.gname}",
                 "keys": vm_keys.describe(call, subject),
                 "nics": await traffic.describe(subject),
+                "survival": form.survival(subject) if isinstance(subject, Vm) else "",
                 **await _used(call, subject, drafted),
             }
         )

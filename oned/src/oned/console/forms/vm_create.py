@@ -17,17 +17,17 @@ from functools import cached_property
 from lxml import etree
 
 from oned.console.forms import vm_inputs, vm_new
-from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, declared
 from oned.console.forms.vm_base import (
     SIZES,
     image_options,
     network_options,
     size_field,
-    waiting_notes,
 )
+from oned.console.forms.vm_storage import PlacedVm
 from oned.console.names import Names
-from oned.console.views.vms import placement, user_inputs
+from oned.console.views.vms import user_inputs
 from oned.model.access.permissions import Right
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure, action_error
@@ -51,7 +51,7 @@ _OF_FORMER_NETWORK = (
 )
 
 
-class CreateVm(Form):
+class CreateVm(PlacedVm):
     NAME = "vm-create"
     TITLE = "Create VM"
     EDITS = False
@@ -94,10 +94,11 @@ class CreateVm(Form):
         ]
 
     def fields(self) -> Iterator[Field]:
-        """Ask for name, size, disks, networks, SSH keys, user inputs and start options."""
+        """Ask for name, size, disks, storage, networks, SSH keys, user inputs and start options."""
         yield Field("NAME", "Name", hint=f"If it is empty: {self.source.name} and the VM's ID")
         yield from self._size_fields()
         yield from self._disk_fields()
+        yield from self.storage_fields(self.source.template)
         yield from self._network_fields()
         yield vm_new.group_field(self.viewer, "As in the template and the network")
         if _KEY not in self._questions:
@@ -214,8 +215,8 @@ class CreateVm(Form):
         """
         oid, name, _, extra = call.parameters
         with suppress(Failure):  # Only instantiate decides whether it is refused.
-            preview = placement(await self.viewer.streamed("one.template.dryrun", oid, name, extra))
-            return waiting_notes(preview)
+            dry_run = await self.viewer.streamed("one.template.dryrun", oid, name, extra)
+            return self.placement_notes(dry_run)
         return []
 
     def call(self) -> ApiCall:
@@ -234,6 +235,7 @@ class CreateVm(Form):
         if self.flag("SCREEN"):
             extra.add("GRAPHICS", Vector({**self._graphics, **vm_new.SCREEN}))
         self._add_context(extra)
+        self.add_storage(extra)
         name = self.values["NAME"]
         hold = self.flag("HOLD")
         return ApiCall("one.template.instantiate", self.id, name, hold, extra.to_text())

@@ -12,12 +12,12 @@ from dataclasses import replace
 from functools import cached_property
 
 from oned.console.forms import vm_cpus, vm_new
-from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option
-from oned.console.forms.vm_base import SIZES, iso_field, network_options, size_field, waiting_notes
+from oned.console.forms.vm_base import SIZES, iso_field, network_options, size_field
 from oned.console.forms.vm_profiles import LINUX, PROFILES, Profile
+from oned.console.forms.vm_storage import PlacedVm
 from oned.console.viewer import joined
-from oned.console.views.vms import placement
 from oned.errors import ProposalError
 from oned.model.calls import wording
 from oned.model.calls.call import Call
@@ -35,7 +35,7 @@ from oned.transactions import slicing
 _SYSTEM = types.Choice(*PROFILES)
 
 
-class InstallVm(Form):
+class InstallVm(PlacedVm):
     """Creates a VM with an empty disk and an ISO.
 
     The disk is first in the boot order, so the ISO boots only until a system is installed.
@@ -110,6 +110,7 @@ class InstallVm(Form):
         )
         model = vm_cpus.proposal(self.viewer.call(), self._hosts)
         yield vm_cpus.model_field(self._hosts, model, "Machine")
+        yield from self.storage_fields(Template())
 
     def _nics(self) -> list[dict[str, str]]:
         """Return a list with one NIC in the chosen network, or [] if none was chosen."""
@@ -146,7 +147,7 @@ class InstallVm(Form):
 
         with suppress(Failure, ProposalError):
             vm = await slicing.read(viewer.services, call.method, viewer.caller, allocate)
-            return waiting_notes(placement(await joined(explanation.explain(viewer.call(), vm))))
+            return self.placement_notes(await joined(explanation.explain(viewer.call(), vm)))
         return []
 
     def call(self) -> ApiCall:
@@ -176,4 +177,5 @@ class InstallVm(Form):
         vm.add("GRAPHICS", vm_new.SCREEN)
         vm.add("INPUT", vm_new.TABLET)
         vm.add("CONTEXT", Vector({"NETWORK": "YES"}))  # A VM cannot get a context later.
+        self.add_storage(vm)
         return vm

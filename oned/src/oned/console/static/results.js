@@ -8,7 +8,7 @@ import { badge, muted } from "./widgets.js";
  * @typedef {{ owner: string, rows: Key[], remarks: string[] }} Keys
  * @typedef {{ network: string, admits: string[], is_open: boolean }} Nic
  * @typedef {{ kind: string, name: string, owner: string }} Used
- * @typedef {{ title: string, owner: string, keys: Keys, nics: Nic[], uses: Used[], uses_others: boolean }} Result
+ * @typedef {{ title: string, owner: string, keys: Keys, nics: Nic[], uses: Used[], uses_others: boolean, survival?: string }} Result
  */
 
 /**
@@ -34,7 +34,7 @@ const drawNic = ({ network, admits, is_open }) =>
 const drawUsed = ({ kind, name, owner }) => h("li", h("bdi", name), " ", muted(`${kind} of `, h("bdi", owner)));
 
 /** @param {Result} result */
-function drawResult({ title, owner, keys, nics, uses, uses_others }) {
+function drawResult({ title, owner, keys, nics, uses, uses_others, survival }) {
   const others = uses_others && h("li", muted("Other objects that cannot be shown."));
   return [
     title && h("h4", title),
@@ -42,6 +42,7 @@ function drawResult({ title, owner, keys, nics, uses, uses_others }) {
       h("dt", "Owned by"), h("dd", owner),
       h("dt", "SSH keys"), h("dd", drawKeys(keys)),
       h("dt", "Reached by"), h("dd", nics.length ? h("ul.entries", nics.map(drawNic)) : muted("Nothing: it has no network.")),
+      survival && [h("dt", "If its host fails"), h("dd", survival)],
       (uses.length > 0 || others) && [h("dt", "Uses"), h("dd", h("ul.entries", uses.map(drawUsed), others))]),
   ];
 }

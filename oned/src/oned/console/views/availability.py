@@ -8,22 +8,19 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from oned.config.kinds import HA_POLICY
 from oned.console import messages
-from oned.console.forecasts import Forecast, group_of, zone_version
 from oned.console.search import parse_id
 from oned.console.views.base import Json, Paced
 from oned.model.access.permissions import Right
 from oned.model.calls import wording
-from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure
 from oned.resources.clusters import Cluster
-from oned.resources.reactions.fencing.forecast import Cause, Outlook
+from oned.resources.reactions.fencing.forecast import Cause, Group, Outlook
+from oned.resources.reactions.fencing.forecasts import Forecast, for_caller
 from oned.resources.vms.ha import policy
-from oned.resources.vms.lifecycle import store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler.offers import stored_ids
+from oned.transactions.slicing import finish
 
 POLICIES = {
     policy.NONE: "Wait for the host",
@@ -33,46 +30,19 @@ POLICIES = {
 """The label of each HA_POLICY."""
 INHERITED = "The cluster's default"
 
-_GROUPS = ("blocked", "unprotected", "recreated", "protected")
 
-
-def inherited_policy(call: Call, vm: Vm) -> str:
-    """Return the HA_POLICY of a VM's cluster, or "" if it is on no host.
-
-    Only the VM's owner and administrators may know it. Others get "".
-    """
-    if vm.lifecycle_state.is_on_host and (call.caller.is_admin or call.caller.uid == vm.uid):
-        return policy.of_cluster(call, vm.current_history.cid)
-    return ""
-
-
-def known_outlook(call: Call, vm: Vm) -> Outlook:
-    """Return the outlook that follows from a VM's files and its policy, ignoring all hosts.
-
-    The policy is "" if it is inherited and unknown to the caller.
-    """
-    known = _own_policy(vm) or inherited_policy(call, vm)
-    if vm.lifecycle_state.is_on_host:
-        run = store.load(Draft(call), vm)
-        if reason := policy.obstacle(run):
-            is_recreated = bool(known) and policy.may_recreate(run)
-            return Outlook(
-                vm.name, known, {} if is_recreated else {Cause.STORAGE: reason}, is_recreated
-            )
-    return Outlook(vm.name, known, {}, is_recreated=False)
-
-
-def _own_policy(vm: Vm) -> str:
-    """Return the VM's own HA_POLICY, or "" if it inherits one."""
-    return HA_POLICY.read(vm.template.get("HA_POLICY"), "")
+def _is_local(outlook: Outlook) -> bool:
+    """Return True if local files keep the VM from restarting with its data."""
+    return outlook.is_recreated or Cause.STORAGE in outlook.obstacles
 
 
 def _describe(outlook: Outlook) -> Json:
     """Return an outlook's group, policy and reasons as pages show them."""
     return {
-        "group": group_of(outlook),
+        "group": outlook.group,
         "policy": POLICIES.get(outlook.policy, INHERITED),
         "is_recreated": outlook.is_recreated,
+        "is_local": _is_local(outlook),
         "reasons": [
             {"cause": cause, "text": wording.sentence(messages.plain(reason))}
             for cause, reason in outlook.obstacles.items()
@@ -87,7 +57,7 @@ class VmAvailabilityView(Paced):
 
     def changes(self) -> Hashable:
         """Return a value that changes with the zone's VMs, hosts and settings."""
-        return zone_version(self.viewer)
+        return self.viewer.services.forecasts.version
 
     def stamp(self) -> Hashable:
         """Return a value that changes at once with the VM, and periodically with the zone."""
@@ -102,17 +72,11 @@ class VmAvailabilityView(Paced):
         """
         call = self.viewer.call()
         vm = call.load_authorized(Vm, self.query.id, Right.USE, lock=False)
-        full = None
-        if call.caller.is_admin and vm.lifecycle_state.is_on_host:
-            full = await self.shared.forecasts.of_vm(self.viewer, self.shared.journal, vm)
-            if full is None:
-                vm = call.load(Vm, vm.oid)  # It may have left its host meanwhile.
-        outlook = full or known_outlook(call, vm)
+        outlook, is_complete = await finish(for_caller(call, vm))
         return _describe(outlook) | {
-            "group": full and group_of(full),
-            "is_inherited": bool(outlook.policy) and not _own_policy(vm),
-            "is_local": outlook.is_recreated
-            or (Cause.STORAGE in outlook.obstacles and not vm.read_only),
+            "group": outlook.group if is_complete else None,
+            "is_inherited": bool(outlook.policy) and not policy.own(vm),
+            "is_local": _is_local(outlook) and not vm.read_only,
         }
 
 
@@ -123,7 +87,7 @@ class AvailabilityCountsView(Paced):
 
     def changes(self) -> Hashable:
         """Return a value that changes with the zone's VMs, hosts and settings."""
-        return zone_version(self.viewer)
+        return self.viewer.services.forecasts.version
 
     def stamp(self) -> Hashable:
         """Return a value that changes periodically with the zone, and at once with the host."""
@@ -132,15 +96,17 @@ class AvailabilityCountsView(Paced):
     async def read(self) -> Json:
         """Return the ``counts`` of the VMs by group."""
         forecasts = await self._forecasts()
-        counts = {name: sum(forecast.counts[name] for forecast in forecasts) for name in _GROUPS}
+        counts = {name: sum(forecast.counts[name] for forecast in forecasts) for name in Group}
         return {"counts": counts}
 
     async def _forecasts(self) -> list[Forecast]:
         """Return the queried hosts' forecasts. Raise ``Failure`` unless an administrator asks."""
         if not self.viewer.caller.is_admin:
             raise Failure(Code.AUTHORIZATION, "Only administrators may see this page")
-        return await self.shared.forecasts.of_hosts(
-            self.viewer, self.shared.journal, self.query.host
+        wanted = self.query.host
+        forecasts = self.viewer.services.forecasts
+        return await finish(
+            forecasts.of_hosts(self.viewer.call(), lambda host: wanted in (-1, host.oid))
         )
 
 
@@ -155,17 +121,17 @@ class AvailabilityView(AvailabilityCountsView):
         ``is_outdated`` says that some outlooks do not reflect the zone's latest changes yet.
         """
         query = self.query
-        version = zone_version(self.viewer)
+        version = self.viewer.services.forecasts.version
         forecasts = await self._forecasts()
         search = query.search.strip().lower()
         wanted_id = parse_id(search)
-        groups: dict[str, list[tuple[int, Forecast]]] = {name: [] for name in _GROUPS}
+        groups: dict[str, list[tuple[int, Forecast]]] = {name: [] for name in Group}
         for forecast in forecasts:
             takes_all = search in forecast.host.name.lower()
             for oid, outlook in forecast.outlooks.items():
                 if takes_all or search in outlook.name.lower() or oid == wanted_id:
-                    groups[group_of(outlook)].append((oid, forecast))
-        matching = [vm for name in _GROUPS if query.group in ("", name) for vm in groups[name]]
+                    groups[outlook.group].append((oid, forecast))
+        matching = [vm for name in Group if query.group in ("", name) for vm in groups[name]]
         if wanted_id is not None:
             matching.sort(key=lambda vm: vm[0] != wanted_id)
         return {

@@ -13,7 +13,6 @@ from msgspec import Meta, Struct
 from oned.console.assets import Assets
 from oned.console.cache import Cache
 from oned.console.changed_objects import Journal
-from oned.console.forecasts import Forecasts
 from oned.console.peers import Survey
 from oned.console.ticks import Ticks
 from oned.console.viewer import Viewer
@@ -58,7 +57,6 @@ class Shared:
     report: Callable[[], Json]
     problems: ProblemIndex
     ticks: Ticks = field(default_factory=Ticks)
-    forecasts: Forecasts = field(default_factory=Forecasts)
     vm_usage: VmUsage = field(default_factory=VmUsage)
 
 

@@ -2,33 +2,55 @@
 
 from __future__ import annotations
 
+from oned.console import messages
 from oned.console.names import Names
 from oned.console.viewer import parse
 from oned.console.views import summaries
 from oned.console.views.base import Json, numbers, texts
 from oned.console.views.objects import ObjectView, sharing
 from oned.model.access.permissions import Right
+from oned.model.calls import wording
 from oned.model.calls.failures import wrong_parameter
+from oned.resources.hosts.maintenance import MOVERS
 from oned.resources.hosts.model import Host
 from oned.resources.networks import filtering
 from oned.resources.networks.model import Network
 from oned.resources.networks.views import page_of_leases, sorted_leases
+from oned.resources.vms.methods import maintenance_methods
+from oned.resources.vms.scheduler.emptying import STUCK, Standing
 from oned.template import types
 from oned.transactions.slicing import finish
 
 _REPORTED = ("WARNING", "FENCE_ERROR", "ZOMBIES", "ORPHANS", "HYPERVISOR", "ARCH", "MODELNAME")
+_MOVERS = 50
 
 
 class HostView(ObjectView):
     KIND = Host.KIND
     RIGHT = Right.ADMIN
+    JOINED = (MOVERS.name,)
 
     async def details(self) -> Json:
-        """Return the host's summary, warnings, zombie and orphan VMs, hardware and fence agent."""
+        """Return the host's summary, warnings, zombie and orphan VMs, hardware and fence agent.
+
+        ``movers`` has the progress of its maintenance: the first VMs, those that are stuck first.
+        """
         host = self.viewer.document("one.host.info", self.query.id)
         reported = {name.lower(): f"TEMPLATE/{name}" for name in _REPORTED}
-        return summaries.host_row(host) | texts(
-            host, fence_agent="TEMPLATE/FENCE_AGENT", **reported
+        report = parse(
+            await finish(maintenance_methods.describe(self.query.id, self.viewer.call()))
+        )
+        movers = [
+            numbers(vm, id="ID")
+            | texts(vm, name="NAME", standing="STANDING")
+            | {"text": wording.sentence(messages.plain(vm.findtext("TEXT", "")))}
+            for vm in report.iterfind("VM")
+        ]
+        movers.sort(key=lambda vm: (vm["standing"] not in STUCK, vm["standing"] != Standing.BUSY))
+        return (
+            summaries.host_row(host)
+            | texts(host, fence_agent="TEMPLATE/FENCE_AGENT", **reported)
+            | {"movers": numbers(report, moved="MOVED", total="TOTAL") | {"rows": movers[:_MOVERS]}}
         )
 
 

@@ -111,6 +111,7 @@ def host_row(host: etree._Element) -> Json:
     return (
         identity(host)
         | texts(host, cluster="CLUSTER", error="TEMPLATE/ERROR", fence="TEMPLATE/FENCE_STATE")
+        | texts(host, maintenance="TEMPLATE/MAINTENANCE_STATE")
         | numbers(host, **{name: f"HOST_SHARE/{path}" for name, path in share.items()})
         | {"group": HOST_GROUPS.get(int(host.findtext("STATE", "")), "checking")}
     )

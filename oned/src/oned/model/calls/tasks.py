@@ -58,7 +58,7 @@ class Task(NamedTuple):
 
     Attributes:
         method: the call that began it.
-        detail: the cause of a failure. For a host, see ``oned.resources.hosts.flushes``.
+        detail: the cause of a failure, or how many of a host's VMs have moved.
     """
 
     id: int

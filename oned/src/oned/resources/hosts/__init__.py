@@ -6,7 +6,7 @@ cut it off from storage.
 
 - ``model``, ``methods``: the stored object and its API. Begin here.
 - ``reports``: updates a host from its report.
-- ``flushes``: records the VMs of a host that is disabled.
+- ``maintenance``: the stored state of a host that is being emptied, or was.
 - ``outlines``: reads a few fields of a host cheaply.
 - ``inventory``, ``inventory_xml``: NUMA nodes and PCI devices.
 - ``ssh_keys``: the host keys that the zone trusts.

@@ -9,8 +9,8 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error
-from oned.model.calls.registry import Registry, integer, string
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
 from oned.model.common.resource import Resource
 from oned.model.pools.names import Flaw
@@ -19,12 +19,13 @@ from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import (
     fences,
     findings,
-    flushes,
     inventory,
     inventory_xml,
+    maintenance,
     records,
     reports,
 )
+from oned.resources.hosts.maintenance import Stage
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
 from oned.resources.settings import dedication_settings, ha_settings, host_settings
 from oned.resources.settings.vm_settings import defaults
@@ -69,6 +70,7 @@ def _delete_blocker(call: Call, host: Host) -> str | None:
 def _cascade(draft: Draft, host: Host) -> None:
     """Remove a deleted host from its cluster, and delete its rows in other tables."""
     draft.edit(Cluster, host.cluster_id).hosts.discard(host.oid)
+    maintenance.end(draft, host)
     if draft.call.has(fences.FENCES.level):
         for table in (fences.FENCES, records.LEFTOVERS, records.BOOTS, records.ADDRESSES):
             draft.clear(table, host.oid)
@@ -80,13 +82,14 @@ def _cascade(draft: Draft, host: Host) -> None:
 def _updated(call: Call, host: Host, old: Template) -> None:
     """Validate a host's new template, and recompute its capacity.
 
-    FENCE_STATE and FENCE_ERROR are reset from the stored fencing state, so an update cannot change
-    them.
+    FENCE_STATE, FENCE_ERROR and MAINTENANCE_STATE are reset from the stored state, so an update
+    cannot change them.
     """
     defaults.check(call, host, old)
     ha_settings.check_host(call, host.template, old)
     dedication_settings.check_level(call, host.template, old)
     fences.show(host, fences.load(call.reader, host.oid))
+    maintenance.show(host, maintenance.load(call, host.oid))
     host.follow(call.load(Cluster, host.cluster_id))
 
 
@@ -132,9 +135,18 @@ def register(registry: Registry) -> None:
         "one.host.status",
         _status,
         *(integer("id"), integer("status")),
+        Parameter("bring_back", Type.BOOLEAN, default=False),
         rights=verbs.needed(Right.ADMIN, Host.KIND),
         summary="Enable (0) or disable (1) a host, or take it offline (2)",
     )
+    with registry.since(maintenance.MAINTENANCES.level):
+        registry.write(
+            "one.host.flush",
+            _flush,
+            integer("id"),
+            rights=verbs.needed(Right.ADMIN, Host.KIND),
+            summary="Put a host into maintenance, which empties it (not in OpenNebula)",
+        )
     verbs.register(registry, RESOURCE)
 
 
@@ -171,19 +183,42 @@ def _check(name: str, im_mad: str, vm_mad: str) -> None:
             raise internal_error(f"{driver}_NAME cannot be empty.", attribute=driver)
 
 
-def _status(call: Call, oid: int, status: int) -> int:
+def _status(call: Call, oid: int, status: int, bring_back: bool = False) -> int:
     """Enable (0) or disable (1) a host, or take it offline (2), and return ``oid``.
 
-    Going offline resets the host's CPU and memory capacity to zero.
+    Going offline resets the host's CPU and memory capacity to zero. Enabling it ends its
+    maintenance, and with ``bring_back`` returns the VMs that have left. Disabling it or taking it
+    offline ends such a return.
     """
     host = call.load_authorized(Host, oid, Right.ADMIN)
     if status != 0 and status not in _STATUS:
         raise internal_error("Wrong status code", attribute="STATUS")
+    upkeep = maintenance.load(call, oid)
+    if bring_back and (status != 0 or upkeep is None):
+        why = "is not being enabled" if status else "is not in maintenance"
+        raise action_error(f"Cannot bring VMs back: {host.name} {why}", attribute="BRING_BACK")
     was_measured = host.state == DISABLED and host.share["TOTAL_CPU"] > 0
     host.state = _STATUS.get(status, MONITORED if was_measured else INIT)
     if host.state == OFFLINE:
         host.share.update(dict.fromkeys(("TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU"), 0))
     fences.show(host, fences.load(call.reader, oid))
     with Draft(call) as draft:
-        flushes.record(draft, draft.update(host))
+        draft.update(host)
+        if bring_back:
+            maintenance.begin(draft, host, Stage.RETURNING)
+        elif upkeep and (upkeep.stage == Stage.RETURNING) == (status != 0):
+            maintenance.end(draft, host)
+    return oid
+
+
+def _flush(call: Call, oid: int) -> int:
+    """Disable a host unless it is offline, begin to empty it, and return ``oid``.
+
+    If it is being emptied already, the VMs whose migration has failed are tried again.
+    """
+    host = call.load_authorized(Host, oid, Right.ADMIN)
+    if host.state != OFFLINE:
+        host.state = DISABLED
+    with Draft(call) as draft:
+        maintenance.begin(draft, draft.update(host), Stage.EMPTYING if host.vms else Stage.EMPTIED)
     return oid

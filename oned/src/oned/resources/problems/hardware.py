@@ -9,6 +9,7 @@ from oned.fitness import problems
 from oned.model.calls import wording
 from oned.model.calls.call import Call
 from oned.resources.datastores.model import Datastore
+from oned.resources.hosts import maintenance
 from oned.resources.hosts.model import ERROR, MONITORED, OFFLINE, Host
 from oned.resources.problems.affected import ALL_HOSTS, Affected
 
@@ -33,6 +34,17 @@ def read_host(_call: Call, body: str) -> Iterator[HostFacts]:
     host = Host.parse(body)
     error = host.template.get("ERROR").partition("\n")[0]
     yield HostFacts(host.oid, host.state, host.cluster_id, host.share, error)
+
+
+def of_maintenance(call: Call, body: str) -> Iterator[Affected]:
+    """Yield a problem if a host is being emptied, and some of its VMs cannot leave."""
+    host = Host.parse(body)
+    row = maintenance.load(call, host.oid)
+    if row and row.stage == maintenance.Stage.EMPTYING:
+        movers = maintenance.MOVERS.find(call.reader, host_id=host.oid)
+        if count := sum(it.vm in host.vms for it in movers if it.reason and it.round == row.round):
+            text = f"is in maintenance, but {count:,} of its VMs cannot leave it"
+            yield Affected(problems.HOST_NOT_EMPTIED, "host", host.oid, text)
 
 
 def read_datastore(_call: Call, body: str) -> Iterator[Datastore]:

@@ -16,6 +16,7 @@ from oned.model.pools.objects import Kind
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores.model import Datastore
+from oned.resources.hosts.maintenance import MOVERS
 from oned.resources.hosts.model import Host
 from oned.resources.images import model as images
 from oned.resources.networks.lease_rows import LEASES
@@ -32,6 +33,7 @@ from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
 Fact: TypeAlias = Affected | hardware.HostFacts | Datastore
 
 _AMONG = "IN (SELECT value FROM json_each(?1))"
+_STUCK = f"SELECT host_id FROM {MOVERS.name} WHERE host_id {_AMONG} AND reason != ''"
 _VM_CODES = ", ".join(sorted(str(state.value) for state in {*guests.FAILED_STATES, State.PENDING}))
 
 
@@ -64,6 +66,7 @@ class Source:
 
 ALL = (
     Source(Host.KIND, hardware.read_host),
+    Source(Host.KIND, hardware.of_maintenance, {MOVERS.name: "host_id"}, {MOVERS.level: _STUCK}),
     Source(Datastore.KIND, hardware.read_datastore),
     Source(Network.KIND, guests.of_network, {LEASES.name: "network_id"}),
     Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),

@@ -125,12 +125,15 @@ def load(
     return Affinity(call, rules, own, others, moves=moves)
 
 
-def check(call: Call, vm: Vm, host_id: int, *, moves: bool) -> None:
+def check(
+    call: Call, vm: Vm, host_id: int, *, moves: bool, planned: Mapping[int, int] | None = None
+) -> None:
     """Raise ``Failure`` if the rules of the VM's group exclude the host ``host_id``.
 
     ``moves`` is True if the VM is leaving its current host. Affined VMs that must leave their host
     too are then ignored. The check is needed because another VM may have moved since the host was
-    chosen.
+    chosen. ``planned`` is as for ``load``.
     """
-    if (affinity := load(call, vm, moves=moves)) and (reason := affinity.refusal(host_id)):
+    affinity = load(call, vm, moves=moves, planned=planned)
+    if affinity and (reason := affinity.refusal(host_id)):
         raise action_error(f"{reason} on hosts: {host_id}")

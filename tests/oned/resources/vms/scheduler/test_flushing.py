@@ -5,7 +5,6 @@ import pytest
 from oned.model.calls.failures import Failure
 from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.flushing import Simulation
 from oned.template import Vector
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
@@ -32,20 +31,8 @@ def predict(zone, caller=ONEADMIN):
 def flush(zone):
     """Flush the host, check the prediction, and return the reasons of the VMs that stay."""
     predicted = predict(zone)
-    reasons = {}
-    zone.call("host.status", A, 1)
-    for vm in sorted(Host.load(zone.known, A).vms):
-        try:
-            zone.call("vm.action", "resched", vm)
-            offers = zone.offers()
-            screening = zone.known.decide(rescheduling.screen, vm, offers)
-            list(screening.slices)
-            target = zone.known.decide(rescheduling.plan, vm, offers, screening)
-            zone.known.decide(rescheduling.carry_out, vm, target)
-            zone.run()
-            assert zone.hosts([vm]) != [A]
-        except Failure as failure:
-            reasons[vm] = failure.reason
+    zone.call("host.flush", A)
+    reasons = {vm: text for vm, (standing, text) in zone.maintain().items() if standing != "MOVED"}
     assert predicted == reasons
     return reasons
 
@@ -82,11 +69,11 @@ def test_affinity_counts_the_vms_that_have_moved(zone, policy, staying):
     assert list(flush(zone)) == staying
 
 
-def test_a_busy_and_a_locked_vm_stay(zone):
+def test_a_locked_vm_stays_and_a_busy_one_moves_afterwards(zone):
     busy = zone.deploy()
     zone.call("vm.lock", zone.deploy(), 1, False)
     zone.call("vm.action", "poweroff", busy)
-    assert list(flush(zone)) == [0, 1]
+    assert list(flush(zone)) == [1]
 
 
 def test_the_refusals_of_a_live_migration_count(zone):

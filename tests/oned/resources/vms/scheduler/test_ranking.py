@@ -9,6 +9,7 @@ from oned.config.settings import HostPolicy, ResourcePolicy
 from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
 from oned.template import ranks
 from oned.template.types import BadValue
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
@@ -61,8 +62,45 @@ def test_datastores_are_ranked(zone, policy, text, store):
     zone.known.config = replace(zone.known.config, datastore_policy=ResourcePolicy(policy))
     with zone.known.draft() as draft:
         draft.edit(Datastore, 100).debit(10)
-    zone.place(f'SCHED_DS_REQUIREMENTS="ID > 0" {text}')
+    zone.place(f'SCHED_DS_REQUIREMENTS="ID > 0" HA_POLICY=NONE {text}')
     assert zone.shown("vm", 0, "//DS_ID") == [store]
+
+
+@pytest.mark.parametrize(
+    ("text", "store"),
+    [
+        ("HA_POLICY=NONE", "0"),
+        ("HA_POLICY=RECREATE", "0"),
+        ("", "101"),
+        ("OS=[FIRMWARE=UEFI]", "100"),
+        ("TPM=[MODEL=tpm-crb]", "100"),
+        ('SCHED_DS_REQUIREMENTS="ID = 0"', "0"),
+        ("DISK=[TYPE=fs, SIZE=5000]", "0"),
+    ],
+)
+def test_a_vm_that_should_restart_gets_storage_that_allows_it(zone, text, store):
+    """The rank prefers the local datastore, then Ceph, where firmware state would stay local."""
+    with zone.known.draft() as draft:
+        draft.edit(Host, 0).share["FREE_DISK"] = 9000
+    for oid, priority in ((0, 3), (101, 2), (100, 1)):
+        zone.set("datastore", oid, f"PRIORITY={priority}")
+    zone.place(f"DISK=[TYPE=fs, SIZE=1] SCHED_DS_RANK=PRIORITY {text}")
+    assert zone.shown("vm", 0, "HISTORY_RECORDS//DS_ID") == [store]
+
+
+@pytest.mark.parametrize(("text", "store"), [("", "100"), ("HA_POLICY=NONE", "0")])
+def test_deploying_on_a_named_host_also_prefers_shared_storage(zone, text, store):
+    zone.deploy(text, datastore=-1)
+    assert zone.shown("vm", 0, "HISTORY_RECORDS//DS_ID") == [store]
+
+
+def test_a_vm_that_should_restart_prefers_a_cluster_with_shared_storage(zone):
+    other = zone.call("cluster.allocate", "other")
+    zone.call("cluster.addhost", other, 2)
+    for store in (100, 101):
+        zone.call("cluster.adddatastore", other, store)
+        zone.call("cluster.deldatastore", 0, store)
+    assert zone.place("HA_POLICY=RESTART", "HA_POLICY=RESTART", "HA_POLICY=NONE") == [2, 2, 0]
 
 
 def test_a_negative_reservation_overcommits(zone):

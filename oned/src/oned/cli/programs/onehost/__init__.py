@@ -1,14 +1,15 @@
 """Declares ``onehost``, which manages the machines that run VMs.
 
-Continue with ``commands``, which adds ``create``, ``forceupdate``, ``sync``, and the commands that
-the modules ``check``, ``flush``, ``monitoring``, ``prepare`` and ``trust`` implement. ``inventory``
-has the sections about PCI devices and NUMA nodes. ``script`` builds the script that prepares a
-host, and ``root_login`` runs it there.
+Continue with ``commands``, which adds ``create``, ``enable``, ``forceupdate``, ``sync``, and the
+commands that the modules ``check``, ``flush``, ``monitoring``, ``prepare`` and ``trust`` implement.
+``inventory`` has the sections about PCI devices and NUMA nodes. ``script`` builds the script that
+prepares a host, and ``root_login`` runs it there. ``compat`` empties hosts in a zone of 0.6.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from oned.cli.declare.program import (
     DELETE,
@@ -23,6 +24,9 @@ from oned.cli.declare.program import (
 )
 from oned.cli.declare.values import Value, in_units, local_time, number, share, size, text, word
 from oned.cli.programs.onehost import inventory
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
 
 _STATES = (
     ("INIT", "init"),
@@ -66,9 +70,18 @@ def _amounts(kind: str, used: str, show: Callable[[str], Value]) -> tuple[tuple[
     )
 
 
+def _remaining_vms(maintenance: _Element) -> str:
+    """Return a line for each VM that a maintenance has yet to move, with what it waits for."""
+    vms = maintenance.iterfind("VM")
+    return "\n".join(
+        f"VM {vm.findtext('ID')}: {vm.findtext('TEXT')}"
+        for vm in vms
+        if vm.findtext("STANDING") not in ("MOVED", "GONE")
+    )
+
+
 def _set_status(command: str, status: int, description: str, done: str) -> Command:
-    """Declare a command that enables hosts (``status`` 0), disables them (1) or sets them offline
-    (2).
+    """Declare a command that disables hosts (``status`` 1) or sets them offline (2).
 
     ``done`` is the success message that ``--verbose`` prints.
     """
@@ -136,6 +149,18 @@ PROGRAM = Program(
             22,
             each="HOST_SHARE/DATASTORES/DS",
         ),
+        Section(
+            "MAINTENANCE",
+            (
+                # Scripts search this output for STATE, and expect one line.
+                ("STAGE", text("STATE")),
+                ("VMS MOVED", lambda it: f"{number(it, 'MOVED')} of {number(it, 'TOTAL')}"),
+            ),
+            22,
+            text=_remaining_vms,
+            method="one.host.maintenance",
+            when=lambda host: host.find("TEMPLATE/MAINTENANCE_STATE") is not None,
+        ),
         Section("MONITORING INFORMATION", template="TEMPLATE"),
         *inventory.SECTIONS,
         Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True),
@@ -144,7 +169,6 @@ PROGRAM = Program(
         DELETE,
         UPDATE,
         RENAME,
-        _set_status("enable", 0, "Let hosts run virtual machines.", "enabled"),
         _set_status("disable", 1, "Keep the scheduler from using hosts.", "disabled"),
         _set_status("offline", 2, "Take hosts out of service.", "offline"),
         Command(

@@ -38,6 +38,7 @@ _ALLOCATE = (
     CLUSTER,
 )
 _NO_WAIT = Flag("", "--no-wait", "Do not wait for the first check")
+_BRING_BACK = Flag("", "--bring-back", "Return the VMs that the maintenance has moved away")
 _HOSTS = Argument("range|hostid_list", default="")
 _IN_CLUSTER = CLUSTER._replace(description="Only the hosts of this cluster")
 
@@ -123,15 +124,31 @@ def forceupdate(session: Session, typed: inputs.Words) -> None:
 @connected
 @inputs.takes(Argument(_HOSTS.name), _NO_WAIT._replace(description="Do not wait for the VMs"))
 def flush(session: Session, typed: inputs.Words) -> None:
-    """Disable hosts, and let the scheduler move their VMs away.
+    """Put hosts into maintenance: disable them, and move their VMs away.
 
-    Progress goes to standard error. The exit code is 0 once the hosts are empty. The migrations
-    continue if you interrupt the command, or if the leader fails.
+    Progress goes to standard error. The exit code is 0 once the hosts are empty. The maintenance
+    continues if you interrupt the command or the leader fails, until 'onehost enable' ends it.
     """
     from oned.cli.programs.onehost.flush import Flush  # noqa: PLC0415 (help needs no client)
 
     hosts = session.identify_all(_HOST, typed[_HOSTS.name])
     Flush(session, hosts).run(wait=_NO_WAIT.name not in typed)
+
+
+@onehost.command("enable")
+@connected
+@inputs.takes(
+    Argument(_HOSTS.name), _BRING_BACK, _NO_WAIT._replace(description="Do not wait for those VMs")
+)
+def enable(session: Session, typed: inputs.Words) -> None:
+    """Let hosts run virtual machines, and end their maintenance."""
+    hosts = session.identify_all(_HOST, typed[_HOSTS.name])
+    if _BRING_BACK.name in typed:
+        from oned.cli.programs.onehost.flush import Flush  # noqa: PLC0415 (help needs no client)
+
+        Flush(session, hosts).bring_back(wait=_NO_WAIT.name not in typed)
+    else:
+        session.act(_HOST, hosts, "enabled", lambda oid: session.call("one.host.status", oid, 0))
 
 
 @onehost.command("sync")

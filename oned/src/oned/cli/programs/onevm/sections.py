@@ -157,6 +157,19 @@ SECTIONS = (
         ),
         optional=True,
     ),
+    Section(
+        "HIGH AVAILABILITY",
+        (
+            ("RESTART POLICY", if_set("POLICY")),
+            # Scripts search this output for HOST, and expect one line.
+            ("AFTER A FAILURE", lambda ha: vm_values.OUTLOOKS.get(ha.findtext("OUTLOOK", ""))),
+            ("BECAUSE", lambda ha: ". ".join(it.text or "" for it in ha.iter("TEXT")) or None),
+        ),
+        20,
+        padding=0,
+        method="one.vm.ha",
+        when=lambda vm: vm.findtext("STATE") == "3",
+    ),
     schedules.SECTION,
     *backups.SECTIONS,
     Section("USER TEMPLATE", rows="USER_TEMPLATE/*", template="USER_TEMPLATE", optional=True),

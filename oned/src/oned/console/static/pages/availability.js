@@ -10,7 +10,7 @@ import { buttonFor, offersForm } from "./common.js";
 /**
  * @typedef {"protected" | "recreated" | "blocked" | "unprotected"} Group
  * @typedef {{counts: Record<Group, number>}} Totals
- * @typedef {{id: number, name: string, host: string, host_id: number, state?: string}} Vm
+ * @typedef {{id: number, name: string, host: string, host_id: number, state?: string, actions?: string[]}} Vm
  * @typedef {{id: number, name: string, policy: string}} Cluster
  * @typedef {{group?: Group, policy: string, is_inherited?: boolean, is_recreated?: boolean, is_local?: boolean, reasons: {cause: string, text: string}[]}} Outlook
  * @typedef {{id: number, params: Record<string, string>, live: {level: number}, account?: {is_admin: boolean}}} Page
@@ -37,10 +37,11 @@ function verdict({ group, is_recreated }) {
 const obstacles = ({ reasons }, vm) =>
   reasons.map(({ cause, text }) => h("div.obstacle", cause === "fencing" ? link(`hosts/${vm.host_id}`, text) : text));
 
-/** What can be done about a VM whose files are local to its host. */
-const localAdvice = () =>
-  h("p.muted", "A VM cannot move from local to shared storage. To keep its data, ", link("backups/vms", "back it up"),
-    ", or create it again on a shared system datastore. If it needs no data, its restart policy can recreate it.");
+/** The button that moves a VM to another system datastore. @param {Vm} vm @param {boolean | undefined} isLocal */
+function moveButton({ id, name }, isLocal) {
+  const text = isLocal ? "Move to shared storage" : "Move storage";
+  return formButton(text, { form: "vm-move-storage", id }, { subject: name, style: "small", label: `${text}: ${name}` });
+}
 
 /** @param {Totals} totals */
 const share = ({ counts }) => `${count(counts.protected)} of ${count(counts.protected + counts.recreated + counts.blocked + counts.unprotected)}`;
@@ -59,13 +60,15 @@ export const availabilityTile = (totals) =>
 
 /** The card on a VM's page. @param {Vm} vm @param {Outlook} outlook */
 export const vmAvailability = (vm, outlook) =>
-  vm.state !== "DONE" && availabilityCard(offersForm(vm, "ha-policy") && buttonFor(vm)("Set restart policy", "vm-ha-policy", { style: "small" }),
+  vm.state !== "DONE" && availabilityCard([
+    offersForm(vm, "ha-policy") && buttonFor(vm)("Set restart policy", "vm-ha-policy", { style: "small" }),
+    vm.actions?.includes("migrate") && moveButton(vm, outlook.is_local),
+  ],
     facts({
       "Restart policy": named(outlook.policy, outlook.is_inherited && "The cluster's default"),
       "If its host fails": verdict(outlook),
     }),
     outlook.reasons.length > 0 && h("div", obstacles(outlook, vm)),
-    outlook.is_local && localAdvice(),
     !outlook.group && h("p.muted", "Only a running VM is restarted, and only if its host can be fenced and another one has room."));
 
 /**
@@ -93,7 +96,7 @@ const VM_COLUMNS = {
   Name: (vm) => named(link(`vms/${vm.id}`, vm.name), `#${vm.id}`),
   Host: (vm) => link(`hosts/${vm.host_id}`, vm.host),
   "If its host fails": verdict,
-  Why: (vm) => obstacles(vm, vm),
+  Why: (vm) => [obstacles(vm, vm), vm.is_local && moveButton(vm, true)],
 };
 
 /** @type {Record<string, (cluster: Cluster) => unknown>} */
@@ -112,7 +115,7 @@ export const availability = {
 
   /** @param {Page} page @param {{main?: {rows: (Vm & Outlook)[], clusters: Cluster[], is_outdated: boolean}}} data */
   render: (page, { main }) => [
-    heading("High availability", { detail: "Protected VMs restart if their host fails, and recreated ones lose their data. Blocked ones should restart, but cannot. Unprotected ones wait for it, by their policy." },
+    heading("High availability", { detail: "What would happen to each running VM if its host failed now. A VM restarts elsewhere if it has a restart policy and shared storage, and its host has a fence device." },
       chosenHost(page) >= 0 && h("a.button", { href: "#/availability" }, "Show all hosts")),
     page.live.level < VIEWS_LEVEL ? callout("info", "This page is available once the zone's upgrade is complete") : list(page, main, {
       search: "Search name, ID or host",
@@ -120,7 +123,6 @@ export const availability = {
       selection: main && selectionOf(page, main.rows),
       nothing: empty("vms", "No VM is running", h("p", "To prepare, set the fencing of each of the ", link("hosts", "hosts"), ".")),
     }),
-    main?.rows.some(({ reasons }) => reasons.some(({ cause }) => cause === "storage")) && localAdvice(),
     main?.is_outdated && h("p.muted", "The latest changes are not included for all hosts yet."),
     main && main.clusters.length > 0 && card("Default restart policy", table(CLUSTER_COLUMNS, main.clusters)),
   ],

@@ -8,11 +8,12 @@ import { badge, by, callout, command, facts, heading, inline, link, listCard, me
 import { hostAvailability, totalsQuery } from "./availability.js";
 import { addButton, buttonFor, deleteButton, listPage } from "./common.js";
 import { checkButton, checkResult, forgetCheck } from "./host_check.js";
+import { isInMaintenance, maintenanceBadge, maintenanceCard } from "./maintenance.js";
 import { vmColumns } from "./vms.js";
 
 const cpu = (it) => it.cpu > 0 && meter(it.cpu_booked, it.cpu, `${count(it.cpu_booked / 100)} of ${count(it.cpu / 100)} cores`);
 const memory = (it) => it.memory_kb > 0 && meter(it.memory_booked_kb, it.memory_kb, `${bytes(it.memory_booked_kb * KB)} of ${bytes(it.memory_kb * KB)}`);
-const states = (it) => [state(it), it.fence && [" ", badge("warn", words(it.fence))]];
+const states = (it) => [state(it), it.fence && [" ", badge("warn", words(it.fence))], it.maintenance && [" ", maintenanceBadge(it)]];
 
 export const space = (freeMb, totalMb) => totalMb > 0 && meter(totalMb - freeMb, totalMb, `${bytes(freeMb * MB)} free of ${bytes(totalMb * MB)}`);
 
@@ -45,6 +46,7 @@ export const host = {
       heading(main.name, { parent: ["hosts", "Hosts"], beside: states(main) }, main.may_manage && buttons(page, main)),
       checkResult(page, main),
       troubles(main),
+      maintenanceCard(main),
       h("div.card", { "data-key": "facts" }, facts({
         ID: main.id, Cluster: main.cluster, Hypervisor: [main.hypervisor, main.arch].filter(Boolean).join(" · "), Processor: main.modelname,
         "CPU booked": cpu(main), "Memory booked": memory(main), Disk: space(main.disk_free_mb, main.disk_mb),
@@ -62,8 +64,8 @@ function buttons(page, it) {
   const isOff = ["disabled", "offline"].includes(it.group);
   return [
     it.group !== "offline" && checkButton(page),
-    isOff ? button("Enable", "host-enable") : button("Disable", "host-disable"),
-    it.vms > 0 && it.group !== "offline" && button("Flush", "host-flush"),
+    isOff ? button("Enable", isInMaintenance(it) ? "host-maintenance-end" : "host-enable") : button("Disable", "host-disable"),
+    (!it.maintenance || it.maintenance === "RETURNING" || (it.maintenance === "EMPTIED" && it.vms > 0)) && button("Flush for maintenance", "host-flush"),
     (it.error || it.group === "offline") && it.fence !== "FENCED" && button("Confirm fencing", "host-fenced", { style: "risky" }),
     deleteButton("host", it, "hosts"),
   ];

@@ -7,8 +7,7 @@ one that does not answer. Begin with ``phases``.
 - ``silence`` decides when a silent host may be fenced
 - ``phases`` takes a host from that decision until it is back in service
 - ``jobs`` orders executors to act, and records their results
-- ``headroom`` computes whether a cluster has the capacity to lose a host
-- ``forecast`` predicts which VMs would restart if their host failed
+- ``forecast`` predicts which VMs would restart if their host failed, and ``forecasts`` keeps that
 - ``methods`` has the API
 """
 

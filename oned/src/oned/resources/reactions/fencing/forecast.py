@@ -10,7 +10,7 @@ hosts and datastores that take VMs.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
@@ -20,18 +20,21 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.calls.slices import OBJECT, Steps
+from oned.resources.datastores import Datastore
 from oned.resources.hosts import findings
-from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
+from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Capacity, Host
 from oned.resources.reactions.fencing import jobs, phases
 from oned.resources.vms.ha import evacuation, policy
 from oned.resources.vms.lifecycle import Run, restore_guard, store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import demands
-from oned.resources.vms.scheduler.choice import NoPlacement, choose
+from oned.resources.vms.scheduler.choice import DatastoreOffer, HostOffer, NoPlacement, choose
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening, requirements
 
 _VM_COST = 4 * OBJECT
+_FULL_HOSTS_TRIED = 20
+_WAITS = "Its policy is to wait for its host"
 
 
 class Cause(StrEnum):
@@ -42,6 +45,18 @@ class Cause(StrEnum):
     STORAGE = "storage"
     ZONE = "zone"
     PLACEMENT = "placement"
+
+
+class Group(StrEnum):
+    """What would become of a running VM, the worst first."""
+
+    BLOCKED = "blocked"
+    """It should restart, but cannot."""
+    UNPROTECTED = "unprotected"
+    """Its policy is to wait for its host."""
+    RECREATED = "recreated"
+    """It would be deployed again from its images, and lose its data."""
+    PROTECTED = "protected"
 
 
 class Outlook(NamedTuple):
@@ -58,12 +73,23 @@ class Outlook(NamedTuple):
     obstacles: Mapping[Cause, str]
     is_recreated: bool
 
+    @property
+    def group(self) -> Group:
+        if not self.obstacles:
+            return Group.RECREATED if self.is_recreated else Group.PROTECTED
+        return Group.UNPROTECTED if Cause.POLICY in self.obstacles else Group.BLOCKED
+
 
 class HostFailure:
-    """One simulated failure of ``host``. ``hosts`` are all hosts of the zone."""
+    """One simulated failure of ``host``. ``hosts`` are all hosts of the zone.
+
+    Attributes:
+        without_room: after ``predict``, how many of the running VMs fit on no other host.
+    """
 
     def __init__(self, call: Call, host: Host, hosts: Iterable[Host], offers: Offers) -> None:
         self._call = call = call.again()
+        self.without_room = 0
         self._host = host
         self._offers = offers
         self._ranking = offers.ranking.copy()
@@ -80,24 +106,28 @@ class HostFailure:
     def predict(self, vm_ids: Iterable[int]) -> Steps[dict[int, Outlook]]:
         """Return, by ID, the outlooks of those VMs that run on the host. Call it only once.
 
-        The generator yields the cost of each step, so that the server can pause.
+        The VMs that would restart get room first, and the others what is left. The generator yields
+        the cost of each step, so that the server can pause.
         """
         outlooks = {}
-        movable = []
+        running = []
         for oid in sorted(vm_ids):
             if (vm := Vm.load(self._call.reader, oid)) and (outlook := self.examine(vm)):
                 outlooks[oid] = outlook
-                if not outlook.obstacles:
-                    movable.append(vm)
+                running.append(vm)
             yield _VM_COST
-        for vm in sorted(movable, key=evacuation.restart_order):
+        running.sort(
+            key=lambda vm: (bool(outlooks[vm.oid].obstacles), evacuation.restart_order(vm))
+        )
+        for vm in running:
             outlook = outlooks[vm.oid]
             try:
                 yield from self._place(vm, is_recreated=outlook.is_recreated)
             except (NoPlacement, Failure) as error:
                 reason = error.reason if isinstance(error, Failure) else str(error)
                 obstacles = {Cause.PLACEMENT: f"No other host can take it. {reason}"}
-                outlooks[vm.oid] = outlook._replace(obstacles=obstacles)
+                outlooks[vm.oid] = outlook._replace(obstacles=outlook.obstacles or obstacles)
+                self.without_room += 1
             yield _VM_COST + len(self._offers.hosts)
         return outlooks
 
@@ -116,7 +146,7 @@ class HostFailure:
         call = self._call
         vm = run.vm
         if not policy.needs_host(run):
-            yield Cause.POLICY, "Its policy is to wait for its host"
+            yield Cause.POLICY, _WAITS
         is_blocked = self._can_blocklist and policy.accepts_blocklist(call, vm)
         if self._power_obstacle and not (is_blocked or evacuation.has_fenced_home(call, vm)):
             yield Cause.FENCING, self._power_obstacle
@@ -143,9 +173,75 @@ class HostFailure:
             stores = demands.datastores(vm, screening, self._offers.datastores.values())
         # As after a real failure, the host needs no room for the VMs that are affined to this one.
         request = request._replace(group_needs=None)
-        target = choose(request, screening.ordered(self._ranking), stores).host
+        hosts = _worth_trying(screening.ordered(self._ranking), request.needs, stores)
+        target = choose(request, hosts, stores).host
         self._targets[vm.oid] = target
         self._ranking.book(target, request.needs)
+
+
+def _worth_trying(
+    hosts: Iterable[HostOffer], needs: Capacity, stores: Sequence[DatastoreOffer]
+) -> Iterator[HostOffer]:
+    """Yield the hosts that have one of ``stores`` and enough CPU and memory, then a few full ones.
+
+    Those few give the reason if none fits. Trying all would take minutes in a large, full zone.
+    """
+    clusters = frozenset[int]().union(*(store.clusters for store in stores))
+    full: list[HostOffer] = []
+    for host in hosts:
+        if host.cluster not in clusters:
+            continue
+        if needs.cpu <= host.free.cpu and needs.memory_kb <= host.free.memory_kb:
+            yield host
+        elif len(full) < _FULL_HOSTS_TRIED:
+            full.append(host)
+    yield from full
+
+
+def inherited_policy(call: Call, vm: Vm) -> str:
+    """Return the HA_POLICY of a VM's cluster, or "" if it is on no host.
+
+    Only the VM's owner and administrators may know it. Others get "".
+    """
+    if vm.lifecycle_state.is_on_host and (call.caller.is_admin or call.caller.uid == vm.uid):
+        return policy.of_cluster(call, vm.current_history.cid)
+    return ""
+
+
+def known_outlook(call: Call, vm: Vm) -> Outlook:
+    """Return the outlook that follows from a VM's files and its policy, ignoring all hosts.
+
+    The policy is "" if it is inherited and unknown to the caller.
+    """
+    known = policy.own(vm) or inherited_policy(call, vm)
+    if vm.lifecycle_state.is_on_host:
+        run = store.load(Draft(call), vm)
+        if reason := policy.obstacle(run):
+            is_recreated = bool(known) and policy.may_recreate(run)
+            return Outlook(
+                vm.name, known, {} if is_recreated else {Cause.STORAGE: reason}, is_recreated
+            )
+    return Outlook(vm.name, known, {}, is_recreated=False)
+
+
+def of_new_vm(call: Call, vm: Vm, host: Host, datastore: Datastore) -> Outlook:
+    """Return the outlook of a VM that is about to be deployed there, if other hosts have room.
+
+    Only an administrator learns that the host cannot be fenced.
+    """
+    chosen = policy.own(vm) or policy.of_cluster(call, host.cluster_id)
+    is_local = not policy.could_leave(vm, datastore)
+    is_persistent = any(disk.get("PERSISTENT") == "YES" for disk in vm.spec.vectors("DISK"))
+    is_recreated = is_local and chosen == policy.RECREATE and not is_persistent
+    obstacles = {}
+    if chosen == policy.NONE:
+        obstacles[Cause.POLICY] = _WAITS
+    elif call.caller.is_admin and not phases.can_blocklist(call, host):
+        obstacles[Cause.FENCING] = _device_obstacle(call, host)
+    if is_local and not is_recreated:
+        obstacles[Cause.STORAGE] = "Its storage is local to its host"
+    reasons = {cause: reason for cause, reason in obstacles.items() if reason}
+    return Outlook(vm.name, chosen, reasons, is_recreated)
 
 
 def _zone_obstacle(call: Call) -> str:

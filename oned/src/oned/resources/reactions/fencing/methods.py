@@ -1,7 +1,8 @@
-"""Implements ``one.host.fenced`` and ``one.cluster.ha``, which OpenNebula does not have.
+"""Implements ``one.host.fenced``, ``one.cluster.ha`` and ``one.vm.ha``, which OpenNebula lacks.
 
 To *fence* a failed host is to power it off or cut it off from storage, so that its VMs can restart
-elsewhere. A cluster can *lose* a host if its other hosts have room for that host's VMs.
+elsewhere. A cluster can *lose* a host if its other hosts have room for that host's running VMs, and
+nothing else keeps one down that should restart.
 """
 
 from __future__ import annotations
@@ -10,20 +11,25 @@ from functools import partial
 
 from oned.agent.protocol import UNSAFE_MOUNT
 from oned.model.access.permissions import Right
-from oned.model.calls import access, long_changes
+from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
-from oned.model.calls.slices import QUERY, Steps
+from oned.model.calls.slices import OBJECT, Steps
 from oned.model.common import verbs
 from oned.model.pools import xml
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import OFFLINE, Host
-from oned.resources.reactions.fencing import headroom, phases
+from oned.resources.reactions.fencing import forecasts, phases
+from oned.resources.reactions.fencing.forecast import Group
 from oned.resources.vms.ha import policy
+from oned.resources.vms.model import Vm
 from oned.template.types import BOOLEAN
+
+RENEWED_VMS_MAX = 1000
+"""For how many VMs one report on a cluster renews outdated forecasts."""
 
 
 def register(registry: Registry) -> None:
@@ -34,6 +40,13 @@ def register(registry: Registry) -> None:
             integer("id"),
             rights=verbs.needed(Right.ADMIN, Host.KIND),
             summary="Confirm that a host is powered off (not in OpenNebula)",
+        )
+        registry.read(
+            "one.vm.ha",
+            _of_vm,
+            integer("id"),
+            rights=verbs.needed(Right.USE, Vm.KIND),
+            summary="What would happen to a VM if its host failed, as XML (not in OpenNebula)",
         )
     with registry.since(Cluster.KIND.level):
         registry.read(
@@ -75,36 +88,55 @@ def _refuse_rename(draft: Draft, host: Host) -> None:
 
 def _availability(call: Call, oid: int) -> str:
     """Handle ``one.cluster.ha``: return as XML whether a cluster can lose any one host."""
-    cluster = call.load_authorized(Cluster, oid, Right.USE)
+    call.load_authorized(Cluster, oid, Right.USE)
     if not call.has(fences.FENCES.level):
         return "<HA/>"
-    return call.sliced(("ha", oid), partial(_describe, oid, sorted(cluster.hosts)))
+    return call.sliced(("ha", oid), partial(_describe, oid))
 
 
-def _describe(oid: int, host_ids: list[int], call: Call) -> Steps[str]:
+def _describe(oid: int, call: Call) -> Steps[str]:
     """Return a cluster's HA report as XML, with a record for each host that the caller may use.
 
     The generator yields the cost of each step, so that the server can pause.
     """
-    hosts: list[Host] = []
-    yield from long_changes.for_each(call, Host, host_ids, hosts.append)
-    left = yield from headroom.without_room(call, hosts)
+    kept = forecasts.of_server(call)
+    version = kept.version
+    of_hosts = yield from kept.of_hosts(call, lambda host: host.cluster_id == oid, RENEWED_VMS_MAX)
+    is_safe = not any(it.without_room or it.counts[Group.BLOCKED] for it in of_hosts)
     summary = {
         "POLICY": policy.of_cluster(call, oid),
         "BLOCKLIST": BOOLEAN.format(policy.allows_blocklist(call, oid)),
-        "CAN_LOSE_A_HOST": BOOLEAN.format(not any(left.values())),
+        "CAN_LOSE_A_HOST": BOOLEAN.format(is_safe),
+        "OUTDATED": BOOLEAN.format(any(it.version != version for it in of_hosts)),
     }
     records = []
-    for host in hosts:
-        if call.may(access.needs(Right.USE, host, Host.KIND)):
+    for forecast in of_hosts:
+        host = forecast.host if forecast.version == version else call.peek(Host, forecast.host.oid)
+        if host and call.may(access.needs(Right.USE, host, Host.KIND)):
             fields = {
                 "ID": host.oid,
                 "NAME": host.name,
                 "VMS": len(host.vms),
-                "WITHOUT_ROOM": left[host.oid],
+                "WITHOUT_ROOM": forecast.without_room,
                 **{name: host.template.get(name) for name in ("FENCE_AGENT", "FENCE_STATE")},
                 "UNSAFE_MOUNTS": BOOLEAN.format(UNSAFE_MOUNT in host.template.get("WARNING")),
+                **{group.name: forecast.counts[group] for group in Group},
             }
             records.append(xml.record("HOST", fields))
-        yield QUERY
+        yield OBJECT
     return f"<HA>{xml.record('SUMMARY', summary)}{''.join(records)}</HA>"
+
+
+def _of_vm(call: Call, oid: int) -> str:
+    """Handle ``one.vm.ha``: return as XML what would happen to a VM if its host failed.
+
+    OUTLOOK is empty unless an administrator asks about a running VM.
+    """
+    vm = call.load_authorized(Vm, oid, Right.USE, lock=False)
+    outlook, is_complete = call.sliced(("ha", oid), lambda call: forecasts.for_caller(call, vm))
+    fields = {"POLICY": outlook.policy, "OUTLOOK": outlook.group.name if is_complete else ""}
+    reasons = (
+        xml.record("REASON", {"CAUSE": cause.name, "TEXT": xml.printable(text)})
+        for cause, text in outlook.obstacles.items()
+    )
+    return xml.record("HA", fields, "".join(reasons))

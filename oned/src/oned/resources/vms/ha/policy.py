@@ -23,6 +23,7 @@ from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.power import UP
 from oned.resources.vms.storage import blocklist, volumes
+from oned.resources.vms.storage.disks import is_cdrom
 from oned.template.types import BOOLEAN
 
 NONE, RESTART, RECREATE = HA_POLICY.words
@@ -34,9 +35,14 @@ def of_cluster(call: Call, cluster_id: int) -> str:
     return HA_POLICY.read(text, call.config.ha.policy)
 
 
+def own(vm: Vm) -> str:
+    """Return the VM's own HA_POLICY, or "" if it inherits one."""
+    return HA_POLICY.read(vm.template.get("HA_POLICY"), "")
+
+
 def of(call: Call, vm: Vm) -> str:
     """Return the HA_POLICY that applies to a deployed VM: ``NONE``, ``RESTART`` or ``RECREATE``."""
-    return HA_POLICY.read(vm.template.get("HA_POLICY"), of_cluster(call, vm.current_history.cid))
+    return own(vm) or of_cluster(call, vm.current_history.cid)
 
 
 def allows_blocklist(call: Call, cluster_id: int) -> bool:
@@ -78,6 +84,30 @@ def obstacle(run: Run) -> str:
         if firmware.state_files(run.vm):
             return f"Its UEFI variables or its TPM are on host {home.hostname}"
     return ""
+
+
+def could_leave(vm: Vm, datastore: Datastore) -> bool:
+    """Return True if a VM that is deployed on this system datastore will have no ``obstacle``."""
+    if datastore.backend.shares_directories:
+        return True
+    disks = vm.spec.vectors("DISK")
+    local = [disk for disk in disks if volumes.is_on_host(disk, datastore)]
+    return len(local) < len(disks) and all(map(is_cdrom, local)) and not firmware.state_files(vm)
+
+
+def wants_restart(call: Call, vm: Vm, cluster_id: int) -> bool:
+    """Return True if the VM's HA_POLICY in this cluster is to restart with its data."""
+    return (own(vm) or of_cluster(call, cluster_id)) == RESTART
+
+
+def is_preferred(call: Call, vm: Vm, host: Host, datastore: Datastore) -> bool:
+    """Return True if the VM should restart, and this datastore can take it and allows that."""
+    return (
+        wants_restart(call, vm, host.cluster_id)
+        and datastore.is_enabled
+        and could_leave(vm, datastore)
+        and not volumes.refusal(vm, datastore)
+    )
 
 
 def is_active(run: Run) -> bool:

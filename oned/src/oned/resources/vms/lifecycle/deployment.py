@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, not_supported
@@ -20,7 +22,9 @@ _TOO_LATE = (
 )
 
 
-def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
+def default_datastore(
+    call: Call, vm: Vm, host: Host, is_preferred: Callable[[Datastore], bool] = lambda _: False
+) -> Datastore:
     """Return the system datastore in a host's cluster that suits the VM best, or raise ``Failure``.
 
     A stopped or undeployed VM keeps its previous one, if the cluster has it.
@@ -31,7 +35,7 @@ def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
     if candidates := [
         store for store in Datastore.load_all(call.reader, cluster.datastores) if store.is_system
     ]:
-        return min(candidates, key=lambda datastore: volumes.rank(vm, datastore))
+        return min(candidates, key=lambda store: (not is_preferred(store), volumes.rank(vm, store)))
     raise action_error(
         f"cluster [{cluster.oid}] does not have any datastore of type SYSTEM_DS. Add one with"
         f" 'onecluster adddatastore {cluster.oid} 0'"

@@ -6,6 +6,8 @@ It is *open* until it has finished.
 
 from __future__ import annotations
 
+from functools import partial
+
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
@@ -28,6 +30,7 @@ from oned.resources.hosts.model import Host
 from oned.resources.vms import lifecycle
 from oned.resources.vms.definition import allocation
 from oned.resources.vms.definition.allocation import RESOURCE
+from oned.resources.vms.ha import policy
 from oned.resources.vms.lifecycle import deployment, engine, restore_guard, store
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
@@ -210,7 +213,9 @@ def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra
         with referenced():
             networks.complete(draft, vm, host.cluster_id, networks.read_connections(extra))
         if ds_id < 0:
-            datastore = deployment.default_datastore(call, vm, host)
+            datastore = deployment.default_datastore(
+                call, vm, host, partial(policy.is_preferred, call, vm, host)
+            )
         else:
             datastore = call.load_authorized(Datastore, ds_id, Right.USE)
         if enforce:

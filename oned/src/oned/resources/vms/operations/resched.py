@@ -7,6 +7,7 @@ An operation's ``begin`` returns its first *step*, a request to a host, or *comm
 from __future__ import annotations
 
 from oned.model.vm_states import State
+from oned.resources.hosts import maintenance
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run
 from oned.resources.vms.steps.migration.tables import MARKS, Mark
 
@@ -25,10 +26,13 @@ class Resched(Operation):
     def begin(self, run: Run) -> Next:
         """Set or clear RESCHED, remove SCHED_MESSAGE, and return ``COMMIT``.
 
-        Setting it also stores the row by which the scheduler finds the VM.
+        Setting it also stores the row by which the scheduler finds the VM. Clearing it also keeps
+        the VM on a host that is being emptied.
         """
         run.vm.resched = int(self.is_wanted)
         run.vm.template.remove("SCHED_MESSAGE")
         if self.is_wanted:
             run.draft.put(MARKS, Mark(run.vm.oid, run.vm.current_history.hid))
+        else:
+            maintenance.hold_back(run.draft, run.vm.current_history.hid, run.vm.oid)
         return COMMIT

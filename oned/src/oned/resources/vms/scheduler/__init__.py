@@ -14,7 +14,8 @@ demands       describes a VM's needs, with ``owners``
 choice        picks a host and a datastore, or gives the reasons against them
 scheduling    deploys pending VMs in batches, in the order of the ``backlog``
 window        delays VMs for SCHED_MAX_WND_TIME
-rescheduling  finds another host for a VM; ``flushing`` predicts that for all VMs of a host
+rescheduling  finds another host for a VM
+emptying      moves the VMs of a host in maintenance; ``flushing`` predicts which would stay
 optimizer     balances or packs; ``planning`` feeds it a cluster, and ``plans`` applies the result
 explanation   ``onevm why`` and dry runs
 """

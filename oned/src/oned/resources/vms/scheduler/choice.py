@@ -43,6 +43,7 @@ class DatastoreOffer(NamedTuple):
         is_native: it has the backend of the VM's images, and is preferred.
         is_shared: the disks need no space on the host.
         score: its rank; the highest wins.
+        allows_restart: another host can take the VM over from there.
     """
 
     oid: int
@@ -52,6 +53,7 @@ class DatastoreOffer(NamedTuple):
     is_native: bool = True
     is_shared: bool = False
     score: float = 0
+    allows_restart: bool = False
 
     def rank(self) -> tuple[bool, float, int]:
         """Return the sort key: preferred datastores first, then by descending score, then by ID.
@@ -78,6 +80,7 @@ class Request(NamedTuple):
         refusal: why a host's software, the VM's group or a cluster quota excludes a host.
         group_needs: its needs plus those of the affined VMs that must follow it.
         networks: chooses networks in a cluster, or raises ``NoPlacement``.
+        wants_restart: in this cluster, it should restart elsewhere if its host fails.
     """
 
     needs: Capacity
@@ -93,6 +96,7 @@ class Request(NamedTuple):
     refusal: Callable[[int], str] = lambda _host: ""
     group_needs: Capacity | None = None
     networks: Callable[[int], Connections] = lambda _cluster: ()
+    wants_restart: Callable[[int], bool] = lambda _cluster: False
 
 
 class Placement(NamedTuple):
@@ -158,6 +162,8 @@ def choose(
     """Return a placement on the first of ``hosts`` that suits the VM, with the best datastore that
     fits.
 
+    A VM that should restart passes over hosts where it could not, if there is another host.
+
     Raises:
         NoPlacement: no host suits it. The message gives the reasons.
     """
@@ -169,6 +175,10 @@ def choose(
     for host in hosts:
         stores = stores or _suitable_datastores(request, datastores)
         if isinstance(result := _fit(request, host, stores), Placement):
+            shared = [store for store in stores if store.allows_restart]
+            is_local = shared and all(store.oid != result.datastore for store in shared)
+            if is_local and request.wants_restart(host.cluster):
+                return next(_elsewhere(request, hosts, shared, host.cluster), result)
             return result
         if result:
             lacking.setdefault(result, []).append(host)
@@ -176,6 +186,15 @@ def choose(
     raise NoPlacement(
         "; ".join(reasons) or "No system datastore is in the cluster of a suitable host"
     )
+
+
+def _elsewhere(
+    request: Request, hosts: Iterable[HostOffer], stores: list[DatastoreOffer], cluster: int
+) -> Iterator[Placement]:
+    """Yield the VM's placements on ``stores``, if one of them is in another ``cluster``."""
+    if any(store.clusters - {cluster} for store in stores):
+        fits = (_fit(request, host, stores) for host in hosts if host.cluster != cluster)
+        yield from (result for result in fits if isinstance(result, Placement))
 
 
 def examine(request: Request, host: HostOffer, datastores: Sequence[DatastoreOffer]) -> Placement:
@@ -206,9 +225,12 @@ def _full_ones_last(needs: Capacity, hosts: Iterable[HostOffer]) -> Iterator[Hos
 def _fit(request: Request, host: HostOffer, stores: list[DatastoreOffer]) -> Placement | str:
     """Return a placement on this host with the first datastore that fits, or the reason for none.
 
-    The reason is "" if the host's cluster has none of ``stores``.
+    For a VM that should restart, those that allow it come first. The reason is "" if the host's
+    cluster has none of ``stores``.
     """
     lack = ""
+    if stores[1:] and request.wants_restart(host.cluster):
+        stores = sorted(stores, key=lambda store: not store.allows_restart)
     for store in stores:
         if host.cluster in store.clusters and not (lack := _lack_of_room(request, host, store)):
             reason = request.refusal(host.oid) or request.hardware_refusal(host.oid)

@@ -20,7 +20,7 @@ from oned.resources.vms import affinity, software
 from oned.resources.vms.capacity import demand, vnc_ports
 from oned.resources.vms.capacity.dedicated import booking
 from oned.resources.vms.definition import spec
-from oned.resources.vms.ha import evacuation
+from oned.resources.vms.ha import evacuation, policy
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role, last_booking
 from oned.resources.vms.machine import architectures
 from oned.resources.vms.model import Vm
@@ -95,6 +95,7 @@ def build_request(
         hardware_refusal=lambda host: hardware(offers.hosts[host]),
         group_needs=_total(needs, *map(demand.capacity, followers)) if followers else None,
         networks=cache(screening.networks.choose) if screening.networks else lambda _cluster: (),
+        wants_restart=partial(policy.wants_restart, call, vm),
     )
 
 
@@ -131,6 +132,7 @@ def datastores(vm: Vm, screening: Screening, found: Iterable[Datastore]) -> list
             else has_own_rank or volumes.is_native(vm, store),
             store.has_own_space and not volumes.host_mb(vm.spec.vectors("DISK"), store),
             screening.score(store),
+            policy.could_leave(vm, store),
         )
         for store in found
     ]

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
@@ -49,8 +48,8 @@ class Simulation:
         """
         call = self._call
         offers = self._offers
-        vm = call.load_authorized(Vm, oid, self._right)
-        _check_can_be_rescheduled(call, vm)
+        vm = call.load_authorized(Vm, oid, self._right, lock=False)
+        _check_may_leave(vm)
         key = tuple(requirements(vm).items())
         if key not in self._screenings:
             screening = Screening(call, vm, offers)
@@ -59,16 +58,17 @@ class Simulation:
         target = rescheduling.best_host(
             call, vm, offers, self._screenings[key], planned=self._targets
         )
-        _check_move(call, vm, offers.hosts[target])
+        if vm.lifecycle_state in Resched.KIND.begins_in:  # A busy VM moves once it is idle.
+            _check_move(call, vm, offers.hosts[target])
         offers.ranking.book(target, demand.capacity(vm))
         self._targets[oid] = target
 
 
-def _check_can_be_rescheduled(call: Call, vm: Vm) -> None:
-    """Raise ``Failure`` if the API would refuse ``resched``, or the scheduler would skip the VM."""
+def _check_may_leave(vm: Vm) -> None:
+    """Raise ``Failure`` if the VM stays, whatever the other hosts are like."""
     if vm.read_only:
         raise action_error(f"It was imported read-only: {vm.read_only}")
-    if not lifecycle.accepts(Draft(call), vm, Resched()):
+    if vm.lifecycle_state.is_failure:
         raise engine.wrong_state("resched", vm)
     if vm.lock:
         raise action_error("It is locked")

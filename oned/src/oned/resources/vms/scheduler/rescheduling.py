@@ -123,22 +123,37 @@ def carry_out(call: Call, oid: int, host_id: int | None) -> None:
     queued.
     """
     vm = call.load(Vm, oid)
-    settings = call.config.migration
     with Draft(call) as draft:
-        if not vm.resched:
+        if not vm.resched or (
+            host_id is not None and not vm.lock and begin_move(draft, vm, host_id, "the scheduler")
+        ):
             draft.delete(MARKS, oid)
-        elif host_id is not None and not vm.lock and call.load(Host, host_id).state == MONITORED:
-            affinity.check(call, vm, host_id, moves=True)
-            if evacuation.has_fenced_home(call, vm):
-                host = call.load(Host, host_id)
-                evacuation.move(draft, draft.update(vm), host, enforce=True, by="the scheduler")
-                return
-            move = migrate.choose(vm, live=bool(settings.live_rescheds), mode=settings.cold_mode)
-            move.host_id = host_id
-            move.enforce = True
-            if lifecycle.accepts(draft, vm, move):
-                lifecycle.start(draft, draft.edit(Vm, oid), move, cause="migrate by the scheduler")
-                draft.delete(MARKS, oid)
+
+
+def begin_move(
+    draft: Draft, vm: Vm, host_id: int, by: str, planned: Mapping[int, int] | None = None
+) -> bool:
+    """Begin to migrate a VM to ``host_id``, or to evacuate it if its own host is fenced.
+
+    Return False if that host is not monitored, or an open operation blocks the VM. Raise
+    ``Failure`` if the move is refused. ``by`` names the initiator in the VM's log, and ``planned``
+    is as for ``best_host``.
+    """
+    call = draft.call
+    host = call.load(Host, host_id)
+    if host.state != MONITORED:
+        return False
+    affinity.check(call, vm, host_id, moves=True, planned=planned)
+    if evacuation.has_fenced_home(call, vm):
+        evacuation.move(draft, draft.update(vm), host, enforce=True, by=by)
+        return True
+    settings = call.config.migration
+    move = migrate.choose(vm, live=bool(settings.live_rescheds), mode=settings.cold_mode)
+    move.host_id = host_id
+    move.enforce = True
+    if is_accepted := lifecycle.accepts(draft, vm, move):
+        lifecycle.start(draft, draft.edit(Vm, vm.oid), move, cause=f"migrate by {by}")
+    return is_accepted
 
 
 def explain(call: Call, oid: int, reason: str) -> None:

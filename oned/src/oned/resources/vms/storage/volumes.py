@@ -153,7 +153,7 @@ def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> s
     """
     if not datastore.has_own_space:
         return ""
-    disks = [disk for disk in disks if not _is_on_host(disk, datastore)]
+    disks = [disk for disk in disks if not is_on_host(disk, datastore)]
     if not datastore.total_mb:
         return (
             f"System datastore {datastore.oid} is not measured yet."
@@ -263,10 +263,10 @@ def system_mb(disks: Iterable[Mapping[str, str]]) -> int:
 
 def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
     """Return the MB that the disks need on the host's local storage, with this system datastore."""
-    return sum(total_mb(disk) for disk in disks if _is_on_host(disk, datastore))
+    return sum(total_mb(disk) for disk in disks if is_on_host(disk, datastore))
 
 
-def _is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
+def is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
     """Whether a disk is stored on its VM's host. The DISK need not be bound yet."""
     if "IMAGE_ID" in disk:
         return not (datastore.backend.shares_directories or backends.of_disk(disk).shares_volumes)

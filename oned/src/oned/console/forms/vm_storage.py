@@ -1,0 +1,166 @@
+"""Lets the user choose a VM's system datastore, at its creation or by moving the VM.
+
+A VM *survives* its host if it restarts on another one after a failure, which needs shared storage.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from contextlib import suppress
+
+from lxml import etree
+
+from oned.config.kinds import HA_POLICY
+from oned.console.forms import dry_runs
+from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.fields import Field, Option, Refused
+from oned.console.forms.migration_plans import PAUSE_WARNING
+from oned.console.forms.vm_base import VmForm, datastore_options, waiting_notes
+from oned.console.viewer import Viewer
+from oned.console.views import availability
+from oned.console.views.vms import placement
+from oned.model.calls import wording
+from oned.model.calls.failures import Failure
+from oned.model.vm_states import State
+from oned.resources import datastores
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends import BY_TM_MAD
+from oned.resources.hosts.model import Host
+from oned.resources.reactions.fencing import forecast
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler.screening import DATASTORES
+from oned.template import Template, types
+
+_STORAGE = "STORAGE"
+_SECTION = "Storage and availability"
+
+
+def _system_datastores(viewer: Viewer) -> list[Option]:
+    """Return options for the system datastores that the user may see, the shared ones first."""
+
+    def detail(store: etree._Element) -> str:
+        backend = BY_TM_MAD.get(store.findtext("TM_MAD", "").lower())
+        return "shared by the hosts" if backend and backend.shares_volumes else ""
+
+    return datastore_options(viewer, datastores.Type.SYSTEM_DS, detail)
+
+
+class PlacedVm(Form):
+    """The base of the forms that create a VM: its storage, and what its host's failure would do."""
+
+    _choice: tuple[int, int] | None = None
+    """The host and the datastore that the scheduler would choose, once ``placement_notes`` ran."""
+
+    def storage_fields(self, template: Template) -> Iterator[Field]:
+        """Ask for the system datastore and the restart policy, by default as in ``template``."""
+        usual = "As in the template" if template.get(DATASTORES) else "Chosen by the scheduler"
+        stores = [
+            option._replace(detail=option.detail or "local to each host")
+            for option in _system_datastores(self.viewer)
+        ]
+        hint = "A VM that should restart gets shared storage first, and needs it."
+        options = [Option("", usual), *stores]
+        yield Field(_STORAGE, "Storage", hint=hint, options=options, section=_SECTION)
+        own = HA_POLICY.read(template.get("HA_POLICY"), "")
+        options = [] if own else [Option("", availability.INHERITED)]
+        options += [Option(*pair) for pair in availability.POLICIES.items()]
+        yield Field(
+            "HA_POLICY", "Restart policy", HA_POLICY, own, options=options, section=_SECTION
+        )
+
+    def add_storage(self, template: Template) -> None:
+        """Add the changed answers to ``storage_fields`` to the new VM's ``template``."""
+        if self.values[_STORAGE]:
+            template.add(DATASTORES, f"ID = {self.number(_STORAGE)}")
+        if self.values["HA_POLICY"] not in ("", self.asked["HA_POLICY"].default):
+            template.add("HA_POLICY", self.values["HA_POLICY"])
+
+    def placement_notes(self, dry_run: etree._Element) -> list[str]:
+        """Keep the choice in the scheduler's ``dry_run``, and return a note if there is none."""
+        if (choice := dry_run.find("CHOICE")) is not None:
+            self._choice = int(choice.findtext("HOST_ID", "")), int(choice.findtext("DS_ID", ""))
+        return waiting_notes(placement(dry_run))
+
+    def survival(self, vm: Vm) -> str:
+        """Say what would happen to the new VM if its host failed; "" if no host can take it."""
+        call = self.viewer.call()
+        host_id, store_id = self._choice or (-1, -1)
+        host, store = call.peek(Host, host_id), call.peek(Datastore, store_id)
+        if host is None or store is None:
+            return ""
+        outlook = forecast.of_new_vm(call, vm, host, store)
+        if outlook.obstacles:
+            return " ".join(map(wording.sentence, ["It stays down", *outlook.obstacles.values()]))
+        if outlook.is_recreated:
+            return "It starts again from its images, without its data."
+        return "It restarts on another host, if its own can be fenced and another has room."
+
+
+class MoveStorage(VmForm):
+    NAME = "vm-move-storage"
+    TITLE = "Move storage"
+    EDITS = False
+
+    _stores: list[Option]
+    _ways: list[Option]
+
+    async def load(self) -> None:
+        """Find the other system datastores, and the ways to move the VM to the chosen one.
+
+        Raises ``Refused`` if there is no other datastore.
+        """
+        if not self.vm.lifecycle_state.is_on_host:
+            raise Refused("", "The VM is on no host. Choose its storage when you deploy it")
+        record = self.vm.current_history
+        call = self.viewer.call()
+        self._stores = [
+            option
+            for option in _system_datastores(self.viewer)
+            if int(option.value) != record.ds_id
+            and record.cid in call.view(Datastore, int(option.value)).clusters
+        ]
+        if not self._stores:
+            raise Refused("", "Its cluster has no other system datastore. Add a shared one first")
+        first = int(self._stores[0].value)
+        store = types.Integer().read(self.typed.get("DATASTORE_ID", ""), first)
+        candidates = [option async for option in self._candidates()]
+        self._ways = [
+            way
+            for way in candidates
+            if not (await dry_runs.decide(self.viewer, self._move(store, way.value))).failure
+        ] or candidates[-1:]  # Its dry run then shows the refusal.
+
+    async def _candidates(self) -> AsyncIterator[Option]:
+        """Yield the ways to move, least disruptive first. A value is "HOST_ID/[live]"."""
+        home = self.vm.current_history
+        if self.vm.lifecycle_state.without_backup is not State.RUNNING:
+            yield Option(f"{home.hid}/", f"On {home.hostname}")
+            return
+        yield Option(f"{home.hid}/live", f"Live, on {home.hostname}")
+        with suppress(Failure):
+            preview = placement(await self.viewer.streamed("one.vm.why", self.id))
+            for host in preview["suitable"]:
+                if host["id"] == preview["best"]:
+                    yield Option(f"{host['id']}/live", f"Live, by migrating to {host['name']}")
+        yield Option(f"{home.hid}/", f"With a pause, on {home.hostname}")
+
+    def fields(self) -> Iterator[Field]:
+        """Ask for the new datastore, and for the way to get there."""
+        hint = "On shared storage, the VM can restart elsewhere if its host fails."
+        yield Field("DATASTORE_ID", "Datastore", hint=hint, is_required=True, options=self._stores)
+        yield Field("WAY", "How", is_required=True, options=self._ways)
+
+    def warning(self) -> str:
+        """Return a warning if a running guest will be paused, and otherwise ""."""
+        runs = self.vm.lifecycle_state.without_backup is State.RUNNING
+        return PAUSE_WARNING if runs and not self.values["WAY"].endswith("live") else ""
+
+    def call(self) -> ApiCall:
+        return self._move(self.number("DATASTORE_ID"), self.values["WAY"] or self._ways[0].value)
+
+    def _move(self, store: int, way: str) -> ApiCall:
+        """Build the ``one.vm.migrate`` call, with the capacity check enabled."""
+        host, _, live = way.partition("/")
+        checks_capacity = True
+        host_id = types.Integer().read(host, -1)
+        return ApiCall("one.vm.migrate", self.id, host_id, bool(live), checks_capacity, store)

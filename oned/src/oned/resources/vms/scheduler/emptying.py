@@ -1,0 +1,273 @@
+"""Moves the VMs of a host in maintenance away, or back, and reports how far each one is.
+
+``oned.resources.hosts.maintenance`` has the stored state. Nothing is stored on the VMs, so the end
+of a maintenance stops all further moves at once. ``offers`` has the available hosts.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import NamedTuple
+
+from oned.model.calls import access
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.slices import OBJECT, Steps
+from oned.model.calls.tasks import Status
+from oned.model.pools import xml
+from oned.resources.hosts import maintenance
+from oned.resources.hosts.maintenance import MAINTENANCES, MOVERS, Maintenance, Stage
+from oned.resources.hosts.model import INIT, Host
+from oned.resources.vms import callers, lifecycle
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle import Role, Run, group_membership, store
+from oned.resources.vms.lifecycle.declaration import is_idle
+from oned.resources.vms.model import Vm
+from oned.resources.vms.operations.resched import Resched
+from oned.resources.vms.scheduler import demands, rescheduling
+from oned.resources.vms.scheduler.choice import NoPlacement, examine
+from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.scheduler.screening import Screening
+
+RETURN_SECONDS = 3600
+"""A return ends when no migration has begun for so long, so that no VM moves much later."""
+
+
+class Standing(StrEnum):
+    """How far one VM is."""
+
+    WAITING = "WAITING"
+    """For its turn."""
+    BUSY = "BUSY"
+    """With its migration, or with another operation that must end first."""
+    BLOCKED = "BLOCKED"
+    """It cannot move now, and will once it can."""
+    FAILED = "FAILED"
+    """It stays until a user acts."""
+    MOVED = "MOVED"
+    GONE = "GONE"
+    """It has ended, or was undeployed."""
+
+
+STUCK = (Standing.BLOCKED, Standing.FAILED)
+_SETTLED = (Standing.MOVED, Standing.GONE)
+_DUE = (Standing.WAITING, Standing.BLOCKED)
+
+
+class Progress(NamedTuple):
+    """A VM's standing, and a phrase that says what it does or why it stays."""
+
+    standing: Standing
+    text: str
+
+
+def subjects(call: Call, row: Maintenance) -> list[int]:
+    """Return the IDs of the VMs that a maintenance has to move, or has moved."""
+    movers = MOVERS.find(call.reader, host_id=row.host_id)
+    if row.stage == Stage.RETURNING:
+        return [mover.vm for mover in movers if not mover.is_visitor]
+    present = call.load(Host, row.host_id).vms
+    known = {mover.vm for mover in movers}
+    return sorted(known | present if row.stage == Stage.EMPTYING else known - present)
+
+
+def report(call: Call, row: Maintenance) -> Steps[dict[int, Progress]]:
+    """Return the progress of each of a maintenance's VMs by ID. Yield the cost of each step."""
+    progresses = {}
+    for oid in subjects(call, row):
+        progresses[oid] = progress(call.again(), row, oid)
+        yield 2 * OBJECT
+    return progresses
+
+
+def progress(call: Call, row: Maintenance, oid: int) -> Progress:
+    """Return how far the VM ``oid`` is in this maintenance."""
+    vm = Vm.load(call.reader, oid)
+    if vm is None:
+        return Progress(Standing.GONE, "gone")
+    run = store.load(Draft(call), vm)
+    is_there = any(placement.host_id == row.host_id for placement in run.placements)
+    is_on_host = run.state.is_on_host
+    is_home = is_on_host and vm.current_history.hid == row.host_id
+    is_returning = row.stage == Stage.RETURNING
+    if not is_on_host and (is_returning or not is_there):
+        return Progress(Standing.GONE, "gone")
+    if (is_home and not run.spans_hosts) if is_returning else not is_there:
+        return Progress(Standing.MOVED, f"moved to {vm.current_history.hostname}")
+    error = vm.template.get("ERROR") or f"see: onevm log {oid}"
+    if _has_failed(run, row.host_id):
+        return Progress(Standing.FAILED, f"{run.state.name}: {error}")
+    if _is_busy(call, run, row, is_home=is_home):
+        return Progress(Standing.BUSY, _activity(run, is_home=is_home))
+    mover = maintenance.mover(call, row, oid)
+    if mover.is_tried:
+        reason = mover.reason or f"its migration failed or was cancelled: {error}"
+        return Progress(Standing.FAILED, reason)
+    if mover.reason:
+        return Progress(Standing.BLOCKED, mover.reason)
+    return Progress(Standing.WAITING, "waiting for the scheduler")
+
+
+def _has_failed(run: Run, host_id: int) -> bool:
+    """Return True if the VM's operation, or its clean-up on this host, waits for a recovery."""
+    is_retired = any(it.host_id == host_id and it.role == Role.RETIRED for it in run.placements)
+    return (
+        run.state.is_failure
+        or (not is_idle(run) and run.awaited is None)
+        or (is_retired and host_id not in run.orders)
+    )
+
+
+def _is_busy(call: Call, run: Run, row: Maintenance, *, is_home: bool) -> bool:
+    """Return True if the VM cannot begin its move before something that is in progress ends."""
+    if not is_idle(run) or run.state not in Resched.KIND.begins_in:
+        return True
+    if row.stage == Stage.RETURNING:
+        return row.host_id in run.orders or call.view(Host, row.host_id).state == INIT
+    return not is_home
+
+
+def _activity(run: Run, *, is_home: bool) -> str:
+    """Describe a busy VM by its state, any other host that it is on, and its order's output."""
+    text = run.state.name
+    if not is_home and run.state.is_on_host:
+        text += f" on {run.vm.current_history.hostname}"
+    orders = (run.call.reader.observed.orders.get(it.order["id"]) for it in run.orders.values())
+    output = next((order.output for order in orders if order and order.output), "")
+    return xml.printable(f"{text} {output}".strip())
+
+
+def in_progress(call: Call) -> list[Maintenance]:
+    """Return the maintenances that still have VMs to move."""
+    rows = MAINTENANCES.find(call.reader) if call.has(MAINTENANCES.level) else []
+    return [row for row in rows if row.stage != Stage.EMPTIED]
+
+
+def is_due(call: Call, row: Maintenance, oid: int) -> bool:
+    """Return True if the VM should be given a host now."""
+    return progress(call, row, oid).standing in _DUE
+
+
+def plan(
+    call: Call, row: Maintenance, oid: int, offers: Offers, screening: Screening
+) -> int | None:
+    """Return the ID of the VM's next host, or None if a host is at its limit of migrations.
+
+    Raises:
+        Failure: the VM may not move, or does not fit.
+    """
+    vm = call.load(Vm, oid)
+    _check_may_move(call, row, vm)
+    busy = rescheduling.busy_hosts(call)
+    if row.stage == Stage.RETURNING:
+        _check_fits_again(call, row, vm, offers, screening)
+        return None if vm.current_history.hid in busy else row.host_id
+    chosen = rescheduling.best_host(call, vm, offers, screening, busy=busy)
+    return None if chosen in busy else chosen
+
+
+def _check_may_move(call: Call, row: Maintenance, vm: Vm) -> None:
+    """Raise ``Failure`` if the VM is locked, or the requesting user may not reschedule it."""
+    if vm.lock:
+        raise action_error("It is locked")
+    as_user = call.again()
+    as_user.caller = callers.caller(call, row.uid, row.egid)
+    as_user.authorize(access.needs(lifecycle.right(as_user, "resched"), vm, Vm.KIND))
+
+
+def _check_fits_again(
+    call: Call, row: Maintenance, vm: Vm, offers: Offers, screening: Screening
+) -> None:
+    """Raise ``Failure`` unless the scheduler's rules allow the VM on the host that it has left."""
+    offer = next((offer for offer in offers.ranking if offer.oid == row.host_id), None)
+    if offer is None:
+        raise action_error(f"The host is not in service. See: onehost show {row.host_id}")
+    keeps_memory = rescheduling.keeps_memory(call, vm)
+    planned = _companions(call, row, vm)
+    request = demands.build_request(
+        call, vm, offers, screening, keeps_memory=keeps_memory, planned=planned
+    )
+    try:
+        examine(request, offer, [demands.own_datastore(call, vm)])
+    except NoPlacement as reason:
+        raise action_error(f"The host cannot take it back. {reason}") from None
+
+
+def _companions(call: Call, row: Maintenance, vm: Vm) -> dict[int, int]:
+    """Map the VMs that return with ``vm`` to their host, so that affined ones do not hold it."""
+    if row.stage != Stage.RETURNING or group_membership.of(vm) is None:
+        return {}
+    return dict.fromkeys(subjects(call, row), row.host_id)
+
+
+def carry_out(call: Call, row: Maintenance, oid: int, host_id: int) -> None:
+    """Begin the VM's one move of this round, to ``host_id``. Raise ``Failure`` if that is refused.
+
+    Does nothing if the round has ended, or the VM or that host is no longer ready.
+    """
+    if not (current := _current(call, row)) or not is_due(call, current, oid):
+        return
+    vm = call.load(Vm, oid)
+    _check_may_move(call, current, vm)
+    by = f"the maintenance of host {call.view(Host, row.host_id).name}"
+    with Draft(call) as draft:
+        if rescheduling.begin_move(draft, vm, host_id, by, _companions(call, current, vm)):
+            draft.put(MOVERS, maintenance.mover(call, row, oid)._replace(is_tried=1, reason=""))
+            draft.put(MAINTENANCES, current._replace(since=call.now))
+
+
+def explain(call: Call, row: Maintenance, oid: int, refusal: str) -> None:
+    """Store and log why a VM stays, if that has changed. Does nothing if the round has ended.
+
+    ``refusal`` is why its move was just refused, or "". Only a VM that is still due gets that.
+    """
+    if not _current(call, row):
+        return
+    standing, text = progress(call, row, oid)
+    reason = refusal if standing in _DUE else text if standing is Standing.FAILED else ""
+    reason = xml.printable(reason)[: maintenance.REASON_LENGTH_MAX]
+    mover = maintenance.mover(call, row, oid)
+    if mover.reason != reason:
+        with Draft(call) as draft:
+            draft.put(MOVERS, mover._replace(reason=reason))
+            if reason:
+                verb = "return to" if row.stage == Stage.RETURNING else "leave"
+                host = call.view(Host, row.host_id).name
+                transitions.log(draft, call.load(Vm, oid), "W", f"Cannot {verb} {host}: {reason}")
+
+
+def settle(call: Call, row: Maintenance, progresses: dict[int, Progress]) -> None:
+    """End the round if the host is empty, if all VMs are back, or if the return has timed out.
+
+    ``progresses`` is a recent ``report``.
+    """
+    if not (current := _current(call, row)):
+        return
+    left = [oid for oid, it in progresses.items() if it.standing not in _SETTLED]
+    if current.stage == Stage.RETURNING:
+        is_over = not left or abs(call.now - current.since) > RETURN_SECONDS
+    else:
+        is_over = not left and not call.load(Host, row.host_id).vms
+    if is_over:
+        with Draft(call) as draft:
+            status = Status.FAILED if left else Status.DONE
+            maintenance.finish(draft, current, status, summary(progresses))
+
+
+def summary(progresses: dict[int, Progress]) -> str:
+    """Return a sentence that counts the VMs that have moved."""
+    moved, total = counts(progresses)
+    return f"{moved} of {total} VMs moved."
+
+
+def counts(progresses: dict[int, Progress]) -> tuple[int, int]:
+    """Return how many VMs have moved, and how many there are without those that are gone."""
+    standings = [it.standing for it in progresses.values() if it.standing is not Standing.GONE]
+    return standings.count(Standing.MOVED), len(standings)
+
+
+def _current(call: Call, row: Maintenance) -> Maintenance | None:
+    """Return the stored maintenance if it is still in the round and stage of ``row``."""
+    stored = maintenance.load(call, row.host_id)
+    return stored if stored and (stored.round, stored.stage) == (row.round, row.stage) else None
