@@ -19,15 +19,26 @@ from lab.hostlab.lvm import San
 
 
 @pytest.fixture(scope="module")
-def lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+def debian(request: pytest.FixtureRequest) -> tuple[int, ...]:
+    """The hosts' releases: the test's parameter, or the module's DEBIAN, such as ``(12, 13)``.
+
+    Both override HOSTLAB_DEBIAN.
+    """
+    return getattr(request, "param", None) or getattr(request.module, "DEBIAN", ())
+
+
+@pytest.fixture(scope="module")
+def lab(
+    request: pytest.FixtureRequest,
+    tmp_path_factory: pytest.TempPathFactory,
+    debian: tuple[int, ...],
+) -> Iterator[Lab]:
     """Two hosts in this worker's network, or as many full hosts as the module's FULL_HOSTS says.
 
-    The module's DEBIAN, such as ``(12, 13)``, overrides HOSTLAB_DEBIAN. With ``KVM = False``, its
-    guests are always emulated.
+    With ``KVM = False``, the module's guests are always emulated.
     No domain may ever run twice at once, and AppArmor may refuse nothing.
     """
     full = getattr(request.module, "FULL_HOSTS", 0)
-    debian = getattr(request.module, "DEBIAN", ())
     hosts = _hosts(tmp_path_factory, full, debian, kvm=getattr(request.module, "KVM", True))
     with hosts as lab, pytest.MonkeyPatch.context() as patch:
         if full:

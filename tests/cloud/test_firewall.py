@@ -13,6 +13,7 @@ from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from oned.model.vm_states import State
+from tests.cloud.old_hosts import also_on_old_hosts
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
@@ -20,6 +21,7 @@ _MAIN = "import sys; from oned.cli.programs import main; del sys.argv[0]; main()
 _RULE = "RULE = [PROTOCOL = TCP, RULE_TYPE = INBOUND, RANGE = {}]"
 
 
+@also_on_old_hosts
 def test_rules_survive_a_failover_and_a_reboot(cloud: Cloud, zone: Servers) -> None:
     def run(line: str, text: str = "") -> str:
         user, _, password = cloud.client.session.partition(":")

@@ -15,6 +15,7 @@ from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from oned.cli.programs.onevm.sections import SECTIONS
 from oned.model.vm_states import State
+from tests.cloud.old_hosts import also_on_old_hosts
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
@@ -145,6 +146,7 @@ def test_a_guest_that_ignores_the_request_keeps_its_disk(cloud: Cloud, zone: Ser
 
 
 @pytest.mark.parametrize("tm_mad", ["ssh", "shared"])
+@also_on_old_hosts
 def test_attached_devices_migrate(cloud: Cloud, zone: Servers, tm_mad: str) -> None:
     (target, source), datastore = cloud.lab.hosts, cloud.system_datastore(tm_mad, tm_mad)
     if tm_mad == "shared":

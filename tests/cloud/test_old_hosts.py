@@ -1,29 +1,17 @@
 """Hosts with Debian 11, whose libvirt, QEMU, nftables and Python are the oldest that we support.
 
-The imported tests are those that meet the most options of these programs in the least time.
+Tests in other files run on them too, by ``also_on_old_hosts``: those that meet the most options of
+these programs in the least time.
 """
 
 from __future__ import annotations
 
 import pytest
 
-from lab.cloudlab.cloud import Cloud, settle, vm_template
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
+from lab.cloudlab.gates import JOURNAL
 from lab.hostlab import guests
-from tests.cloud import test_uefi
 from tests.cloud.host_checks import OLD_RULES, assert_named, findings, limits
-from tests.cloud.test_firewall import test_rules_survive_a_failover_and_a_reboot
-from tests.cloud.test_guest_hotplug import test_attached_devices_migrate
-from tests.cloud.test_snapshots import (
-    test_a_running_guest_grows_and_goes_back,
-    test_disk_snapshots_follow_the_vm_and_its_image,
-)
-
-__all__ = [
-    "test_a_running_guest_grows_and_goes_back",
-    "test_attached_devices_migrate",
-    "test_disk_snapshots_follow_the_vm_and_its_image",
-    "test_rules_survive_a_failover_and_a_reboot",
-]
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
@@ -34,17 +22,16 @@ DEBIAN = (11,)
 def test_uefi_variables_are_in_the_directory_of_the_vm(
     cloud: Cloud, secure: str, name: str
 ) -> None:
-    test_uefi.test_other_firmware_starts_with_variables_that_oneadmin_made(
-        cloud,
-        f"OS=[FIRMWARE=UEFI, FIRMWARE_SECURE={secure}]",
-        "nvram.secure" if secure == "YES" else "nvram",
-        f"OVMF/OVMF_VARS_{name}",
-    )
     host = cloud.lab.hosts[1]
-    (domain,) = host.domains()
-    xml = host.virsh("dumpxml", domain)
+    template = vm_template(cloud.import_image("tiny", guests.tiny()), 128)
+    vm = cloud.deploy(f"{template} OS=[FIRMWARE=UEFI, FIRMWARE_SECURE={secure}]", host)
+    variables = f"{DATASTORES}/0/{vm}/{'nvram.secure' if secure == 'YES' else 'nvram'}"
+    size = int(host.run("stat", "-Lc%s", f"/usr/share/OVMF/OVMF_VARS_{name}"))
+    assert host.path(variables).stat().st_size == size
+    assert f"complete {variables}" in host.run("grep", "-rh", "nvram", JOURNAL)
+    xml = host.virsh("dumpxml", f"one-{vm}")
     assert f"OVMF_CODE_{name}</loader>" in xml
-    assert f"/{domain.removeprefix('one-')}/nvram" in xml
+    assert f">{variables}</nvram>" in xml
 
 
 def test_the_check_names_the_version_that_a_feature_needs(cloud: Cloud) -> None:

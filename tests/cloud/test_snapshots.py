@@ -15,6 +15,7 @@ from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from oned.model.vm_states import State
 from tests.cloud import markets
+from tests.cloud.old_hosts import also_on_old_hosts
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
@@ -34,6 +35,7 @@ def migrate(guest: Guest, host: int, *, live: bool, datastore: int = -1) -> None
     guest.change("migrate", target, live, False, datastore, 0)
 
 
+@also_on_old_hosts
 def test_a_running_guest_grows_and_goes_back(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
     file = tmp_path / "linux.qcow2"
     subprocess.run(["qemu-img", "convert", "-O", "qcow2", guests.linux(), file], check=True)
@@ -65,6 +67,7 @@ def test_a_running_guest_grows_and_goes_back(cloud: Cloud, zone: Servers, tmp_pa
     assert guest.page()["counter"] > after["counter"]
 
 
+@also_on_old_hosts
 def test_disk_snapshots_follow_the_vm_and_its_image(cloud: Cloud, zone: Servers) -> None:
     image = cloud.import_image("own", guests.tiny(), "PERSISTENT = YES")
     guest = Guest.boot(cloud, zone, vm_template(image))

@@ -41,7 +41,13 @@ HOSTS = (
         "old-hosts",
         "Debian 11: its nftables filters real packets, its libvirt runs, changes and moves guests,"
         " and both checks name what it would refuse",
-        (*files("tests/cloud", "old_hosts survey"), "tests/cloud/test_packet_filter.py::*old-"),
+        (
+            *files("tests/cloud", "old_hosts survey"),
+            "tests/cloud/test_firewall.py::*debian11",
+            "tests/cloud/test_guest_hotplug.py::*debian11",
+            "tests/cloud/test_packet_filter.py::*old-",
+            "tests/cloud/test_snapshots.py::*debian11",
+        ),
         needs=("host lab", "Debian 11 hosts", "UEFI guest"),
         workers_per_cpu=1,
         inputs=(*GUESTS, "networks", "host-checks"),
