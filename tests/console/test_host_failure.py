@@ -1,10 +1,11 @@
-"""High availability is set up in the console, and a guest returns after its host is killed."""
+"""High availability is set up in the console, and guests return after their host is killed."""
 
 from __future__ import annotations
 
 import pytest
 from playwright.sync_api import expect
 
+from lab.cloudlab import writers
 from lab.cloudlab.cloud import Cloud, settle, vm_template
 from lab.hostlab import bmc, guests
 from oned.template import Template
@@ -46,14 +47,25 @@ def set_fencing(admin, device):
     inspect(admin, "host-checked")
 
 
-def test_a_guest_survives_its_host(zone, lab, visit):  # noqa: F811
+def move_to_shared_storage(admin, name):
+    """On the High availability page, move a blocked VM live, and see that it would restart."""
+    row = admin.page.locator("tr", has_text=name)
+    expect(row).to_contain_text("Stays downIts disks are on")
+    admin.button(f"Move to shared storage: {name}").click()
+    admin.sees("Live, on", "dialog")
+    complete_dialog(admin, "Move storage", {})
+    expect(row).to_contain_text("Restarts", timeout=60_000)
+
+
+def test_guests_survive_their_host(zone, lab, visit):  # noqa: F811
     cloud = Cloud(zone.client(), lab)
     survivor, victim = lab.hosts
     template = vm_template(cloud.import_image("tiny", guests.tiny()))
     shared = cloud.system_datastore("shared", "shared")
     web = cloud.deploy(template, victim, shared)
     cloud.call("vm.rename", web, "web")
-    cloud.call("vm.rename", cloud.deploy(template, victim, 0), "scratch")
+    writer = cloud.deploy(writers.tiny_template(cloud), victim, 0)
+    cloud.call("vm.rename", writer, "ledger")
     disk = lab.shared / f"datastore-{shared}/{web}/disk.0"
     settle(lambda: guests.tiny_boots(disk) != 1 and "the guest has not booted")
     admin = visit(cloud.client.endpoint.replace("/RPC2", "/console/"), cloud.client.session)
@@ -71,7 +83,7 @@ def test_a_guest_survives_its_host(zone, lab, visit):  # noqa: F811
     admin.button("Set default policy of default").click()
     complete_dialog(admin, "Set default policy", {"If the host fails": "Restart on another host"})
     expect(page.locator("tr", has_text="web")).to_contain_text("Restarts")
-    expect(page.locator("tr", has_text="scratch")).to_contain_text("Stays downIts disks are on")
+    move_to_shared_storage(admin, "ledger")
 
     page.get_by_role("link", name="web", exact=True).click()
     admin.fill_in("Set restart policy", {"If the host fails": "Wait for the host"})
@@ -88,11 +100,14 @@ def test_a_guest_survives_its_host(zone, lab, visit):  # noqa: F811
     inspect(admin, "terminate")
     admin.button("Cancel").click()
 
+    ledger = lab.shared / f"datastore-{shared}/{writer}/disk.0"
+    writes = writers.check_tiny(ledger)
     victim.kill()
     expect(page.get_by_role("link", name=survivor.address, exact=True)).to_be_visible(
         timeout=120_000
     )
     admin.has_state("Running")
     settle(lambda: guests.tiny_boots(disk) != 2 and "the guest has not booted again")
-    assert survivor.domains() == [f"one-{web}"]
+    assert writers.check_tiny(ledger) > writes
+    assert sorted(survivor.domains()) == [f"one-{web}", f"one-{writer}"]
     assert not any(bmc.PASSWORD in message for message in admin.received)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -37,6 +38,10 @@ _TEXTS = """(skipped) => {
 }"""
 
 
+# Lab hosts report this machine's processor, whose name may be in capitals.
+_PROCESSORS = set(re.findall(r"(?m)^model name\s*: (.+)", Path("/proc/cpuinfo").read_text()))
+
+
 def faults(text: str) -> list[str]:
     return [
         f"{kind}, {found[0]!r}, in {text[:200]!r}"
@@ -48,4 +53,6 @@ def faults(text: str) -> list[str]:
 def of_page(page: Page, *skipped: str) -> list[str]:
     """Check the open dialog, or else the page, except for the ``skipped`` selectors."""
     texts = page.evaluate(_TEXTS, list(skipped))
-    return [fault for text in dict.fromkeys(texts) for fault in faults(text)]
+    return [
+        fault for text in dict.fromkeys(texts) if text not in _PROCESSORS for fault in faults(text)
+    ]
