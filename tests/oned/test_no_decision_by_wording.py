@@ -47,6 +47,7 @@ ALLOWED = {
         "resources/vms/operations/restart.py": (1, "QEMU's errors have only their text"),
         "resources/vms/steps/loading.py": (1, "it shortens a text for display"),
         "resources/vms/steps/power.py": (2, "QEMU's errors have only their text"),
+        "resources/zone/activation/domains.py": (1, "libvirt's errors have only their text"),
         "server/installation/checks.py": (1, "it reads ufw's output"),
         "server/probes/names.py": (2, "the phrase is a code"),
         "storage/engine.py": (1, "this error of sqlite3 has only its text"),

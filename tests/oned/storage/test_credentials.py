@@ -46,7 +46,7 @@ WITHOUT_CREDENTIALS = """
     network_sweeps network_updates showback_imported showback_months volume_group_locks
     federation_app_jobs federation_app_progress federation_invitations federation_lost_writes
     federation_members federation_denials audit_records audit_senders data_migrations pool_control
-    db_versioning host_findings host_keys
+    db_versioning host_findings host_keys host_maintenances maintenance_vms
 """
 
 
