@@ -50,7 +50,7 @@ HOSTS = (
         ),
         needs=("host lab", "Debian 11 hosts", "UEFI guest"),
         workers_per_cpu=1,
-        inputs=(*GUESTS, "networks", "host-checks"),
+        inputs=(*GUESTS, "backups", "networks", "host-checks"),
     ),
     Part(
         "vm-backups",

@@ -105,6 +105,8 @@ class _Migrations:
         path: str,
         disk_format: str,
         lock: Lock,
+        *,
+        may_lag: bool = False,  # noqa: ARG002 (simulated hosts have a recent libvirt)
     ) -> None:
         host = self.host
 

@@ -118,11 +118,19 @@ class Migrations(Protocol):
         """Return a domain's disks by device name. Raise ``Failed`` if there is no such domain."""
 
     async def start_mirror(
-        self, uuid: str, device: str, path: str, disk_format: str, lock: Lock
+        self,
+        uuid: str,
+        device: str,
+        path: str,
+        disk_format: str,
+        lock: Lock,
+        *,
+        may_lag: bool = False,
     ) -> None:
         """Start to mirror a disk's top layer into an existing file.
 
-        Once the mirror is in sync, the guest's writes wait for both files.
+        Once the mirror is in sync, the guest's writes wait for both files. A libvirt before 8.0
+        lacks that mode, so this raises ``Failed`` unless the copy ``may_lag`` until its end.
         """
 
     async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:

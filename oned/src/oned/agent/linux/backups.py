@@ -20,13 +20,15 @@ from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.backups import DiskBackups, DiskFile
 from oned.agent.facets.migrations import Progress
 from oned.agent.linux import disk_files, extents, libvirt, programs
-from oned.agent.protocol import Location
+from oned.agent.protocol import Location, versions
 from oned.agent.system import Lock
 
 _ANSWER_SECONDS = 20
 _ABORT_POLLS = 300
 _ABORT_POLL_SECONDS = 0.2
 _STDIN = "/proc/self/fd/0"
+_TOO_OLD = "incremental backup is not supported yet"
+"""libvirt before 7.2 says so of a full backup too."""
 # virDomainJobType and virDomainJobOperation
 _NO_JOB = "0"
 _COMPLETED = "3"
@@ -104,7 +106,13 @@ class _Backups:
             if checkpoint:
                 print(_checkpoint_xml(checkpoint, list(copies)), file=second, flush=True)
                 arguments.append(f"--checkpointxml={second.name}")
-            await _change(lock, *arguments, text=ET.tostring(backup, encoding="unicode"))
+            try:
+                await _change(lock, *arguments, text=ET.tostring(backup, encoding="unicode"))
+            except Failed as error:
+                if _TOO_OLD not in str(error):
+                    raise
+                needed = versions.LIVE_INCREMENT if since or checkpoint else versions.LIVE_CAPTURE
+                raise Failed(needed.refusal) from error
 
     async def job(self, uuid: str) -> Progress | None:
         """Return the progress of a domain's backup job, or None once it has succeeded.

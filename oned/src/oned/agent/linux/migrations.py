@@ -23,7 +23,7 @@ from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
 from oned.agent.findings import setup
 from oned.agent.linux import apparmor, files, libvirt, programs, remote
-from oned.agent.protocol import Location, layer_names
+from oned.agent.protocol import Location, layer_names, versions
 from oned.agent.system import Lock
 
 _VIRSH = ("virsh", "--quiet", "--connect=qemu:///system")
@@ -42,7 +42,7 @@ DEFINITION_BYTES_MAX = 1 << 20
 _OLD_EMULATOR = "/usr/bin/qemu-kvm-one"
 """A link that only OpenNebula's package for hosts creates."""
 _ANSWER_SECONDS = 20
-_SYNCHRONOUS_WRITES_LIBVIRT = (8, 0)
+_SYNCHRONOUS_WRITES_LIBVIRT = versions.LIVE_DISK_MOVE.libvirt
 _EXIT_POLL_SECONDS = 0.005
 
 
@@ -209,16 +209,25 @@ class _Migrations:
         return by_device
 
     async def start_mirror(
-        self, uuid: str, device: str, path: str, disk_format: str, lock: Lock
+        self,
+        uuid: str,
+        device: str,
+        path: str,
+        disk_format: str,
+        lock: Lock,
+        *,
+        may_lag: bool = False,
     ) -> None:
         """Start to mirror a disk's top layer into an existing file.
 
-        Once the mirror is in sync, the guest's writes wait for both files. An old libvirt lacks
-        that mode: its mirror copies the rest when it ends.
+        Once the mirror is in sync, the guest's writes wait for both files. A libvirt before 8.0
+        lacks that mode, so this raises ``Failed`` unless the copy ``may_lag`` until its end.
         """
         options = [f"--format={disk_format}", "--reuse-external"]
         if setup.libvirt_version(await _ask("version", "--daemon")) >= _SYNCHRONOUS_WRITES_LIBVIRT:
             options.append("--synchronous-writes")
+        elif not may_lag:
+            raise Failed(versions.LIVE_DISK_MOVE.refusal)
         if _disks(await _domain(uuid))[device].find("backingStore/source") is not None:
             options.append("--shallow")
         await libvirt.change(

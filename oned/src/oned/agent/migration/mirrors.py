@@ -2,7 +2,8 @@
 
 All disks are first *mirrored* by libvirt's block copy, which can be undone. Then the *handover* is
 recorded, after which the move can only be completed. The disks switch to their copies one by one,
-each with a record of its own.
+each with a record of its own. A record precedes its switch, so a mirror must never lag: if the host
+dies between them, the copy is the disk.
 
 Under AppArmor, QEMU loses access to some mirrors (``Drive.ends_first``) when another ends, so only
 one of those can stay open until the handover. The others are copied once before it, which shows

@@ -49,7 +49,9 @@ class Guest:
         attempt = self.attempt
         libvirt = self.attempt.system.facet(MIGRATIONS)
         await attempt.check()
-        await libvirt.start_mirror(self.uuid, self.device, path, disk_format, attempt.lock)
+        await libvirt.start_mirror(
+            self.uuid, self.device, path, disk_format, attempt.lock, may_lag=True
+        )
         delay = POLL_SECONDS
         meter = progress.Meter(attempt.restart_timeout)
         while not (drive := await self._drive()).is_in_sync:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from oned.agent.protocol import versions
 from oned.agent.protocol.checks import Trial
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
@@ -31,8 +32,10 @@ _SAMPLES = {
 
 
 def limits(call: Call, host: Host) -> list[str]:
-    """Return a line, with the reason, for each feature whose VMs the host does not get."""
-    return [
+    """Return a line, with the reason, for each feature or operation that the host lacks."""
+    version = software.libvirt_version(host)
+    too_new = [it.refusal for it in versions.OPERATIONS if version and version < it.libvirt]
+    return too_new + [
         f"It gets no VMs with {feature}: {lack}"
         for feature, vm in _samples(call, host)
         if (lack := software.refusals(vm, call)(host))

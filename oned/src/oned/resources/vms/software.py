@@ -104,6 +104,12 @@ def check_cpu(call: Call, vm: Vm, host: Host) -> None:
         )
 
 
+def libvirt_version(host: Host) -> tuple[int, ...]:
+    """Return the (major, minor) that the host reports, or () if it reports none."""
+    version = re.fullmatch(r"(\d{1,9})\.(\d{1,9})", host.template.get("LIBVIRT_VERSION"))
+    return tuple(map(int, version.groups())) if version else ()
+
+
 @cached_by_spec
 def _needs(vm: Vm) -> _Needs:
     """Return the architecture, machine type, firmware and TPM that the VM needs from a host."""
@@ -163,8 +169,7 @@ def _choices(call: Call, vm: Vm, host: Host) -> list[tuple[str, str]]:
 
 def _lack_of_tpm(host: Host) -> str:
     """Return the reason why a host reports no working swtpm, as far as its attributes tell."""
-    version = re.fullmatch(r"(\d{1,9})\.(\d{1,9})", host.template.get("LIBVIRT_VERSION"))
-    if version and tpm_setup.too_old((int(version[1]), int(version[2]))):
+    if (version := libvirt_version(host)) and tpm_setup.too_old(version):
         needed = ".".join(map(str, tpm_setup.LIBVIRT_MIN))
         return f"No libvirt {needed} or later, which a TPM needs"
     return "No swtpm that works"

@@ -33,7 +33,7 @@ def check(session: Session, hostid: str, form: str | None) -> None:
     """Check a host or a storage host now, and list what will not work, with the fixes.
 
     It changes nothing on the host. What could not be checked goes to standard error, as do the
-    features whose VMs the host does not get. The exit code is 0 if there is no finding.
+    features that the host lacks. The exit code is 0 if there is no finding.
     """
     from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (help needs no client)
 
