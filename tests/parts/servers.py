@@ -90,6 +90,7 @@ SERVERS = (
         "real VMs while the leader is cut off or paused",
         (
             *files("tests/oned/processes", "copied_zone quorum_recovered silent_corruption"),
+            "tests/oned/processes/test_newest_source.py",
             "tests/oned/processes/test_federation_failover.py",
             "tests/oned/processes/test_displaced_servers.py",
             "tests/oned/processes/test_standby_zone.py",

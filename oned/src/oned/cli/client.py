@@ -150,6 +150,7 @@ class Client:
         context: TLS settings for https, or None for the system's.
         origin: the client that this one was made from. Its server is asked if DNS fails.
         address: connect to this IP address instead of the endpoint's host.
+        linearizable: a read fails unless a leader confirms that it is up to date.
     """
 
     endpoint: str
@@ -158,6 +159,7 @@ class Client:
     context: ssl.SSLContext | None = None
     origin: Client | None = field(default=None, compare=False)
     address: str = ""
+    linearizable: bool = False
 
     def __repr__(self) -> str:
         return f"Client({self.endpoint!r})"
@@ -273,7 +275,10 @@ class Client:
         Raises:
             ClientError: there is no response, its status is not 200, or it is too large.
         """
-        with self.answer("POST", None, request, {"Content-Type": "text/xml"}) as response:
+        headers = {"Content-Type": "text/xml"}
+        if self.linearizable:
+            headers["X-One-Consistency"] = "linearizable"
+        with self.answer("POST", None, request, headers) as response:
             status = response.status
             reason = response.reason
             body = response.read(MAXIMUM_ANSWER + 1)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -65,6 +66,8 @@ def reclaim(
     if give_up and vm is not None:
         raise CommandError("--give-up and --vm exclude each other")
     mode = "force" if force else "dismiss" if dismiss else ""
+    client = replace(session.client, linearizable=True)  # Without a leader, tables prove nothing.
+    session = Session(lambda: client)
     zone = outages.through_outages(session.zone_id)
 
     def ask(vm_id: int, *, check_only: bool) -> _Element:
