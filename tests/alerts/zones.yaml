@@ -1003,7 +1003,7 @@ tests:
     interval: 15s
     input_series:
       - series: 'oned_rejected_total{reason="wrong_passwords", namespace="n", pod="z-0", zone="z"}'
-        values: '0+30x60'
+        values: '0+1.5x60'
     promql_expr_test:
       - expr: ALERTS{alertname="OneZonePasswordsGuessed", alertstate="firing"}
         eval_time: 12m

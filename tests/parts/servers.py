@@ -108,7 +108,7 @@ SERVERS = (
             "tests/cloud/test_reclaiming.py",
             "proof/tests/test_vm_records.py",
             *files("tests/oned/processes", "federation_keys federation_recovery"),
-            "tests/oned/processes/test_key_of_credentials.py",
+            *files("tests/oned/processes", "key_of_credentials honest_logins"),
             "tests/oned/processes/test_federation_restore.py",
             "tests/cloud/test_faults.py::*[disconnected]",
             "tests/cloud/test_faults.py::*[paused]",

@@ -453,7 +453,7 @@ groups:
           description: Its schedule says that there should be one. `onezone check`, or the condition BackupReady, says what is wrong.
           runbook_url: docs/runbooks/OneZoneBackupStale.md
       - alert: OneZonePasswordsGuessed
-        expr: sum by (namespace, zone, pod) (rate(oned_rejected_total{reason="wrong_passwords"}[5m])) > 0.1
+        expr: sum by (namespace, zone, pod) (rate(oned_rejected_total{reason="wrong_passwords"}[5m])) > 0.05
         for: 5m
         labels:
           severity: warning

@@ -6,6 +6,7 @@ import xmlrpc.client
 import pytest
 
 from oned.api import bodies
+from oned.api.steps import authenticate
 from oned.api.xmlrpc import LIMITS, PIECE
 from tests.oned.api.conftest import ONEADMIN  # type: ignore[import-not-found]
 from tests.oned.api.two_servers import zone
@@ -60,7 +61,8 @@ async def test_each_call_has_its_own_session(server, one):
     assert [answer[2] for [answer] in results] == [0, 0x100, 0x200, 0]
 
 
-async def test_guesses_count_as_if_they_came_alone(server):
+async def test_guesses_count_as_if_they_came_alone(server, monkeypatch):
+    monkeypatch.setattr(authenticate, "PATIENCE_SECONDS", 0)
     guesses = [call("system.version", session=f"oneadmin:{it}") for it in range(100)]
     *_, [last] = await send(server, guesses)
     assert "oo many" in last[1]

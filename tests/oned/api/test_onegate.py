@@ -125,6 +125,11 @@ async def test_a_new_owner_signs_a_new_token(one, as_user, guest_of):
     assert await guest("PUT", "/vm", "READY=YES") == 200
 
 
+async def test_a_server_that_cannot_decrypt_calls_no_token_wrong(server, guest):
+    server.changes.services.observed.lacks_key = lambda: True
+    assert await guest("GET", "/vm", token="cannot be compared") == 503
+
+
 async def test_a_token_needs_a_key(one):
     await one("user.update", 0, "TOKEN_PASSWORD=short", 1)
     with pytest.raises(pyone.OneException, match="TOKEN_PASSWORD of at least 32"):

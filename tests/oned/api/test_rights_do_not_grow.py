@@ -16,7 +16,6 @@ from itertools import product
 import pytest
 
 from oned.api import listings
-from oned.api.logins import throttle
 from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.api.services import Services
 from oned.clock_and_rng import Sources
@@ -75,12 +74,6 @@ METHODS = tuple(
     for name in REGISTRY.names()
     if re.match(r"one\.(user|group|acl)[a-z]*\.", name) and name != "one.userquota.info"
 )
-
-
-@pytest.fixture(autouse=True)
-def guesses_cost_nothing(monkeypatch):
-    """Every secret is tried under every name, in no time at all."""
-    monkeypatch.setattr(throttle, "FREE", 10**9)
 
 
 @cache

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 
 import aiohttp
 import pytest
@@ -133,14 +134,29 @@ async def test_the_record_of_logouts_is_bounded_and_forgets_none(server, one, da
 
 async def test_wrong_passwords_are_slowed_down_and_log_nobody_out(alice):
     ticket = alice.ticket
+    started = time.monotonic()
     statuses = [(await alice.log_in("alice", f"guess-{it}")).status for it in range(11)]
+    assert time.monotonic() - started >= 0.5
+    statuses += [(await alice.log_in("alice", "guess-0")).status for _ in range(10)]
     alice.ticket = ticket
-    assert (statuses, await alice.is_in()) == ([401] * 10 + [429], True)
+    assert (statuses, await alice.is_in()) == ([401] * 20 + [429], True)
 
 
 async def test_a_server_without_the_key_says_so(serve):
     response = await (await serve(key="")).log_in()
     assert (response.status, "one_key" in (await response.json())["error"]) == (503, True)
+
+
+async def test_a_server_that_cannot_decrypt_ends_no_login_and_calls_no_factor_unsupported(
+    alice, one, serve
+):
+    other = await serve(key="x" * 32)
+    other.api.internals.services.observed.lacks_key = lambda: True
+    other.ticket = alice.ticket
+    assert (await other.send("GET", "session")).status == 503
+    sealed = f"oned-sealed:{'0' * 30}."
+    await one("user.update", 2, f'FIREEDGE=[TWO_FACTOR_AUTH_SECRET="{sealed}"]', 1)
+    assert (await other.log_in("alice", "secret")).status == 503
 
 
 @pytest.mark.parametrize("origin", ["http://127.0.0.1:1", "http://other.test", "null", None])

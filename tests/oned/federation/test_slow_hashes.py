@@ -8,8 +8,8 @@ import pytest
 
 from oned.api.logins import password_checks
 from oned.api.logins.cipher_tokens import seal_cipher_token
-from oned.api.logins.guessing import TooManyGuesses
-from oned.api.logins.throttle import FREE
+from oned.api.logins.guesses import FREE
+from oned.api.logins.login_queue import TooManyGuesses
 from oned.model.accounts import passwords, protection, users
 from oned.model.calls.draft import Draft
 from oned.model.tables import at_rest, attributes
@@ -174,7 +174,7 @@ async def test_concurrent_guesses_do_not_outrun_the_throttle(world):
     guesses = [f"alice:{number}" for number in range(100)]
     answers = await asyncio.gather(*(attempt(zone, session) for session in [*guesses, ALICE]))
     assert True not in answers
-    assert FREE <= zone.services.hasher.computed <= FREE + 3 * hashing.THREADS
+    assert zone.services.hasher.computed == FREE + 5  # The first five pauses take 15.5 s.
     assert await attempt(zone, ALICE, "home")
 
 
@@ -193,7 +193,7 @@ async def test_a_full_queue_asks_for_a_retry_and_counts_no_guess(world, monkeypa
     for session in (ALICE, zone.session):
         with pytest.raises(Refused, match="waiting to be hashed, try again"):
             await zone("user.passwd", 2, "other", session=session)
-    assert not zone.services.authenticator.has_guesses
+    assert not any(it.number for it in zone.services.login_queue._users._wrong.values())
 
 
 @scenario

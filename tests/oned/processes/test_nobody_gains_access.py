@@ -250,13 +250,11 @@ def test_a_malformed_request_leaves_no_password_in_the_log(one):
 def test_guesses_are_slow_and_lock_nobody_out(one, people):
     assert one("user.info", -1, session="alice:pw")[0]
     attacker = Api(one.zone, "127.0.0.2")
-    answers = [attacker("user.info", -1, session=f"alice:{guess}")[1] for guess in range(300)]
-    refused = [text for text in answers if "Too many wrong passwords" in text]
-    assert len(refused) > 250
-    while "Too many wrong passwords" in attacker("user.info", -1, session="alice:last")[1]:
-        pass  # Once this guess is checked, a whole pause begins.
-    # The right one is no better than a wrong one there, and as good as ever elsewhere.
-    assert "Too many wrong passwords" in attacker("user.info", -1, session="alice:pw")[1]
+    started = time.monotonic()
+    assert not any(attacker("user.info", -1, session=f"alice:{guess}")[0] for guess in range(12))
     assert one("user.info", -1, session="alice:pw")[0]
+    # The right one waits like a wrong one there: the pauses are 0.5, 1 and 2 seconds.
+    assert attacker("user.info", -1, session="alice:pw")[0]
+    assert time.monotonic() - started >= 3.5
     assert attacker("user.info", -1, session="boss:pw")[0]
     attacker.close()

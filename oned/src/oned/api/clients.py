@@ -37,12 +37,17 @@ class Clients:
 
     def address(self, request: web.BaseRequest) -> str:
         """Return the client's address. Use this instead of ``request.remote``."""
-        headers = request.headers
-        if vouched := headers.get(CLIENT_HEADER):
-            address = vouched.partition(" ")[0]
-            if vouched.isascii() and hmac.compare_digest(vouched, self.vouch(address)):
-                return address
-        return self.behind(request.remote or "", ",".join(headers.getall("X-Forwarded-For", ())))
+        if vouched := self.vouched(request):
+            return vouched
+        forwarded_for = ",".join(request.headers.getall("X-Forwarded-For", ()))
+        return self.behind(request.remote or "", forwarded_for)
+
+    def vouched(self, request: web.BaseRequest) -> str:
+        """Return the client's address if a server of the zone has signed it, or else ""."""
+        header = request.headers.get(CLIENT_HEADER, "")
+        address = header.partition(" ")[0]
+        is_signed = header.isascii() and hmac.compare_digest(header, self.vouch(address))
+        return address if is_signed else ""
 
     def behind(self, peer: str, forwarded_for: str) -> str:
         """Return the client's address, given the TCP peer and the ``X-Forwarded-For`` header.

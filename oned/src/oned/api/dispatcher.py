@@ -12,6 +12,7 @@ from contextlib import AbstractContextManager, nullcontext
 from oned.api.forwarding import Forwarder
 from oned.api.freshness import Tables
 from oned.api.leader import Leader
+from oned.api.logins.authenticator import LacksKey
 from oned.api.services import Services
 from oned.api.steps import parse
 from oned.api.steps.answer import Answering
@@ -57,7 +58,12 @@ class Dispatcher:
             if isinstance(request, SystemRequest):  # It has no session, and runs on any server.
                 return self._answering.success(request, self._system.execute(request), started)
 
-            caller, tables = await self._authentication.authenticate(request)
+            try:
+                caller, tables = await self._authentication.authenticate(request)
+            except LacksKey:
+                if (answer := await self._routing.forward_unchecked(request)) is None:
+                    raise
+                return self._answering.success(request, answer, started)
             self._in_progress.add(caller)
             try:
                 if request.method.writes and tables is Tables.LEADING:

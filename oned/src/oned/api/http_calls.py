@@ -210,6 +210,7 @@ class HttpCalls:
                 stale=consistency == STALE,
                 connection=protocol,
                 is_chunked=request.version >= HttpVersion11,
+                is_vouched=bool(self._clients.vouched(request)),
             )
             answer = await self._dispatcher.answer(envelope)
             if not isinstance(answer, bytes):

@@ -13,6 +13,7 @@ import asyncio
 import threading
 from collections import Counter
 from concurrent.futures import Future
+from functools import partial
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -20,7 +21,8 @@ import msgspec
 import structlog
 
 from oned.api.leader import Leader
-from oned.api.logins.authenticator import NeedsToken, TooManyGuesses
+from oned.api.logins.authenticator import NeedsToken
+from oned.api.logins.login_queue import TooManyGuesses
 from oned.api.peer_calls import SECONDS_MAX, Procedure
 from oned.api.services import Services
 from oned.api.suspensions import Suspensions
@@ -89,9 +91,7 @@ class DirectoryLogins:
         """
         services = self._services
         authenticator = self._services.authenticator
-        name = authenticator.directory_name(
-            session, services.database.reader, address, again=for_follower
-        )
+        name = authenticator.directory_name(session, services.database.reader, again=for_follower)
         if name is None or services.database.is_removed:
             return
         services.call("login", SERVER, Current(services)).require(Level.OPERATIONS, "LDAP")
@@ -128,11 +128,9 @@ class DirectoryLogins:
         Raises:
             Failure: the password is wrong or throttled, or the directory is unavailable.
         """
-        services = self._services
+        ask = partial(self.prepare, for_follower=True)
         try:
-            await services.slow_down(session, address)
-            await self.prepare(session, address, for_follower=True)
-            caller = services.caller(session, address)  # This counts a wrong password.
+            caller = await self._services.authenticate(session, address, ask_directory=ask)
         except NeedsToken:  # The follower decides whether a password is enough.
             return
         except TooManyGuesses as error:

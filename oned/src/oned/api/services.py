@@ -9,23 +9,29 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
+from typing import TypeAlias
 
 from oned.api.clients import Clients
 from oned.api.freshness import Freshness
-from oned.api.logins.authenticator import Authenticator, NeedsToken, TooManyGuesses
+from oned.api.logins.authenticator import Authenticator, LacksKey, NeedsToken
+from oned.api.logins.login_queue import PATIENCE_SECONDS, Attempt, LoginQueue, TooManyGuesses
 from oned.api.logins.tickets import Tickets
 from oned.api.metrics import Metrics
 from oned.api.peer_calls import PeerCalls
 from oned.api.xmlrpc import write_success
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
+from oned.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.accounts import protection
 from oned.model.accounts.denials import LOGIN_TABLES
+from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
 from oned.net.disconnects import Disconnects
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
+
+AskDirectory: TypeAlias = Callable[[str, str], Awaitable[None]]
 
 _CALLS_DEBUG_LEVEL = 3
 _REFUSAL_DELAY_MAX_SECONDS = 0.5
@@ -63,62 +69,95 @@ class Services(TransactionServices):
             default_umask=config.default_umask,
             expiration=config.session_expiration_time_seconds,
             sources=sources,
-            refused=self.metrics.reject,
             creates_users=config.creates_ldap_users,
             tickets=self.tickets,
-            seats=min(config.xmlrpc.max_conn // 4, config.xmlrpc.max_conn_per_address // 2),
             hasher=self.hasher,
+            lacks_key=lambda: self.observed.lacks_key(),  # noqa: PLW0108 - it is set later
         )
-        self.ask_directory: Callable[[str, str], Awaitable[None]] | None = None
+        seats = min(config.xmlrpc.max_conn // 4, config.xmlrpc.max_conn_per_address // 2)
+        self.login_queue = LoginQueue(seats, self.metrics.reject)
+        self.ask_directory: AskDirectory | None = None
         """Set if LDAP is used. Await it with a session and address before ``caller``."""
 
-    async def authenticate(self, session: str, address: str, *, via: str = "api") -> Caller | None:
-        """Wait for the throttle, LDAP and a slow hash as needed, then return what ``caller`` does.
+    async def authenticate(
+        self,
+        session: str,
+        address: str,
+        *,
+        via: str = "api",
+        patience: float = PATIENCE_SECONDS,
+        is_vouched: bool = False,
+        ask_directory: AskDirectory | None = None,
+    ) -> Caller | None:
+        """Wait for the login's turn, LDAP and a slow hash as needed. Return what ``caller`` does.
+
+        Args:
+            session: the credentials.
+            address: the client's address.
+            via: the interface that was used, for the audit trail.
+            patience: the most seconds to wait in the login queue.
+            is_vouched: another server has accepted the session, so it needs no second turn.
+            ask_directory: replaces the attribute of that name.
+
+        Raises:
+            TooManyGuesses: the login has not had its turn. This is recorded in the audit trail.
+            Failure: LDAP cannot check the login, or too many hashes are waiting.
+            LacksKey, NeedsToken, NoUsers: see ``caller``.
+        """
+        queue = self.login_queue
+        attempt = self.authenticator.attempt(session, self.database.reader, address)
+        if attempt is None:
+            return await self._check(session, address, via, None, ask_directory)
+        if is_vouched:
+            queue.exempt(attempt)
+        try:
+            await queue.enter(attempt, patience)
+        except TooManyGuesses:
+            self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
+            raise
+        try:
+            caller = await self._check(session, address, via, attempt, ask_directory)
+            if caller or self.authenticator.is_users_token(session, self.database.reader):
+                queue.accept(attempt)  # An expired token is no guess either.
+            else:
+                queue.reject(attempt)
+        except NeedsToken:
+            queue.accept(attempt)
+            raise
+        except LacksKey:  # The turn is spent, since the password was checked. A token must go on.
+            queue.exempt(attempt)
+            raise
+        except (Failure, StorageError):
+            queue.refund(attempt)
+            raise
+        finally:
+            queue.leave(attempt)
+        return caller
+
+    async def _check(
+        self,
+        session: str,
+        address: str,
+        via: str,
+        attempt: Attempt | None,
+        ask_directory: AskDirectory | None,
+    ) -> Caller | None:
+        """Wait for LDAP and a slow hash as needed, and return what ``caller`` does.
 
         In a protected zone, the first refusal of a session takes as long as a hash even if it needs
         none, so that its duration does not reveal which names exist.
-
-        Raises:
-            Failure: LDAP cannot check the login, or too many hashes are waiting.
-            NeedsToken, TooManyGuesses, NoUsers: see ``caller``.
         """
-        await self.slow_down(session, address, via=via)
         started = self.sources.now()
-        if self.ask_directory:
-            await self.ask_directory(session, address)
-        await self.verify_password(session, address, via=via)
-        is_repeat = self.authenticator.has_failed(session, address)
+        if ask_directory := ask_directory or self.ask_directory:
+            await ask_directory(session, address)
+        if attempt:
+            await self.authenticator.verify_password(session, lambda: self.database.reader, attempt)
         caller = self.caller(session, address, via=via)
+        is_repeat = attempt is not None and attempt.is_repeat
         if caller is None and not is_repeat and protection.is_on(self.database.reader):
             delay = min(self.hasher.last_seconds, _REFUSAL_DELAY_MAX_SECONDS)
             await asyncio.sleep(started + delay - self.sources.now())
         return caller
-
-    async def verify_password(self, session: str, address: str, *, via: str = "api") -> None:
-        """Compute the slow hash that ``caller`` needs to check this session, if it needs one.
-
-        Raises:
-            TooManyGuesses: the login is throttled. This is recorded in the audit trail.
-            Failure: too many hashes are waiting.
-        """
-        try:
-            await self.authenticator.verify_password(session, lambda: self.database.reader, address)
-        except TooManyGuesses:
-            self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
-            raise
-
-    async def slow_down(self, session: str, address: str, *, via: str = "api") -> None:
-        """Delay a password check if logins for many different users have failed from ``address``.
-
-        Raises:
-            TooManyGuesses: ``Authenticator.slow_down`` refuses the login. This is recorded in the
-                audit trail, with ``via`` as the interface that was used.
-        """
-        try:
-            await self.authenticator.slow_down(session, self.database.reader, address)
-        except TooManyGuesses:
-            self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
-            raise
 
     def caller(self, session: str, address: str, *, via: str = "api") -> Caller | None:
         """Authenticate a session against this server's tables. Return the caller, or None if wrong.
@@ -129,8 +168,7 @@ class Services(TransactionServices):
         Raises:
             NeedsToken: the password is right, but the user needs a second factor. If ``via`` is
                 "console", the caller is returned instead.
-            TooManyGuesses: the login is throttled.
-            NoUsers: this server has no copy of the users yet. This is not recorded.
+            LacksKey, NoUsers: this server cannot check the session. This is not recorded.
         """
         database = self.database
         version = database.table_version(*LOGIN_TABLES)
@@ -142,9 +180,6 @@ class Services(TransactionServices):
             if via == "console":  # The console asks for the second factor itself.
                 return error.caller
             self.audit.login(error.caller.uname, address, via=via, error="NEEDS_TOKEN")
-            raise
-        except TooManyGuesses:
-            self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
             raise
         if caller is None:
             self.audit.login(session.partition(":")[0], address, via=via, error="AUTHENTICATION")

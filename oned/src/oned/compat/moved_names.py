@@ -44,12 +44,16 @@ NAMES = {
     ),
     "oned.api.dispatcher:UNKNOWN_METHOD": "oned.api.steps.answer:UNKNOWN_METHOD",
     "oned.api.ldap_logins:PATH": "oned.api.compat:LDAP_PATH",
+    "oned.api.logins.authenticator:TooManyGuesses": "oned.api.logins.login_queue:TooManyGuesses",
     "oned.api.logins.authenticator:open_cipher_token": (
         "oned.api.logins.cipher_tokens:open_cipher_token"
     ),
     "oned.api.logins.authenticator:seal_cipher_token": (
         "oned.api.logins.cipher_tokens:seal_cipher_token"
     ),
+    "oned.api.logins.login_queue:GuessLimiter": "oned.api.logins.login_queue:LoginQueue",
+    "oned.api.logins.login_queue:Suspects": "oned.api.logins.login_queue:LoginQueue",
+    "oned.api.logins.login_queue:WaitingRoom": "oned.api.logins.login_queue:LoginQueue",
     "oned.api.methods:all_methods": "oned.resources.catalogue:all_methods",
     "oned.api.oidc_logins:PATH": "oned.api.compat:OIDC_PATH",
     "oned.api.server:ANSWER_SECONDS": "oned.api.http_calls:ANSWER_SECONDS",
@@ -381,6 +385,7 @@ NAMES = {
     "oned.telemetry.metrics:Metrics.snapshot": "oned.compat.members:snapshot",
     "oned.telemetry.metrics:Metrics.sync": "oned.compat.members:sync",
     "oned.template.text:quoted": "oned.compat.retired:quoted",
+    "oned.transactions.hashing:WRONG_SHARE": "oned.compat.retired:WRONG_SHARE",
     "oned.transactions.readers:Gathered": "oned.transactions.readers:TrackedReader",
     "oned.transactions.readers:TrackedReader.rest_on": "depend_on",
     "oned.transactions.readers:Unasked": "oned.transactions.readers:NeedsHostQuery",

@@ -85,15 +85,15 @@ class Logins:
             # A server that cannot check tickets must not tell a page that its login has ended.
             if User.load(self._services.database.reader, ONEADMIN) is None:
                 raise Refusal(503, "This server has no copy of the zone's database yet")
-            if self._services.vault.cipher() is None:
+            if self._services.vault.cipher() is None or self._services.observed.lacks_key():
                 raise Refusal(503, NO_KEY)
         return Viewer(self._api, session, address)
 
     async def log_in(self, request: web.BaseRequest) -> web.Response:
         """Check the posted password or login token, and respond with the session cookie.
 
-        If a second factor is needed, the response is a challenge instead. The API's login throttle
-        applies, and wrong credentials raise ``Refusal``.
+        If a second factor is needed, the response is a challenge instead. The attempt waits in
+        the login queue, and wrong credentials raise ``Refusal``.
         """
         credentials = await guards.read_json(request, _Credentials)
         address = self._services.clients.address(request)

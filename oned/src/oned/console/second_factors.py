@@ -14,6 +14,7 @@ import base64
 from msgspec import Struct
 
 from oned.api.channels.http_access import Refusal
+from oned.api.logins.authenticator import LacksKey
 from oned.api.logins.tickets import Holder, Proof, Ticket
 from oned.api.server import Internals
 from oned.console.viewer import Viewer, catch_up
@@ -54,11 +55,14 @@ class SecondFactors:
 
         Raises:
             Refusal: the user has a kind of factor that the console cannot check. This is audited.
+                Also if this server cannot decrypt the factor.
         """
         services = self._services
         user = holder.user
         secret = factors.secret_of(user, services.vault.cipher())
         if factors.has_one(user) and not factors.generator(secret):
+            if services.observed.lacks_key():
+                raise Refusal.of(LacksKey())
             self._record(holder, address, "UNSUPPORTED_FACTOR")
             raise Refusal(403, _UNSUPPORTED)
         pending = holder._replace(proof=Proof.PENDING)

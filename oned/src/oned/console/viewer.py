@@ -191,22 +191,13 @@ class Viewer:
         body = call.load_authorized(Network, oid, Right.USE, lock=False).body()
         return parse(sealing.shown(call, Network, body))
 
-    async def verify_password(self, password: str) -> None:
-        """Compute the slow hash that ``has_password`` needs for ``password``, if it needs one.
+    async def has_password(self, password: str) -> bool:
+        """Return True if ``password`` authenticates this user. It is a login attempt.
 
-        Raises ``TooManyGuesses`` if the login is throttled, or ``Failure`` if the queue is full.
+        Raises what ``Services.authenticate`` does, such as ``TooManyGuesses``.
         """
         session = f"{self.caller.uname}:{password}"
-        await self.services.verify_password(session, self._address, via="console")
-
-    def has_password(self, password: str) -> bool:
-        """Return True if ``password`` authenticates this user. Await ``verify_password`` first.
-
-        A wrong one is audited and counts towards the login throttle, which raises
-        ``TooManyGuesses``.
-        """
-        session = f"{self.caller.uname}:{password}"
-        return self.services.caller(session, self._address, via="console") is not None
+        return await self.services.authenticate(session, self._address, via="console") is not None
 
     def security_group(self, oid: int) -> etree._Element:
         """Read a security group without the states of its VMs, which take long to work out."""

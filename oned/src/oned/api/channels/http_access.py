@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from aiohttp import web
 
 from oned.api.freshness import REMOVED
-from oned.api.logins.authenticator import TooManyGuesses
+from oned.api.logins.login_queue import TooManyGuesses
 from oned.api.services import Services
 from oned.errors import StorageError
 from oned.model.access.callers import Caller
@@ -68,7 +68,7 @@ async def authenticate(
 ) -> Caller:
     """Return a session's caller from this server's tables or LDAP, or raise ``Refusal``.
 
-    The login throttle applies, and a wrong password is audited with ``via`` as the interface.
+    It waits in the login queue, and a wrong password is audited with ``via`` as the interface.
     """
     if services.database.is_removed:
         raise Refusal(503, REMOVED)

@@ -16,7 +16,7 @@ import structlog
 
 from oned.api.channels import zmtp
 from oned.api.channels.event_budget import Budget, without
-from oned.api.logins.throttle import network_of
+from oned.api.logins.guesses import network_of
 from oned.background import Supervisor, until_tick
 from oned.config.publisher import Options
 from oned.model.tables.row_changes import RowChange

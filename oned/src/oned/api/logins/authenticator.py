@@ -11,9 +11,8 @@ public          never: it has no password
 
 Secrets are compared in constant time, and never stored: the caches use a keyed hash.
 
-A *caller* is an authenticated user with the groups in effect. The *throttle* pauses logins after
-repeated wrong passwords. ``version`` changes whenever a table that affects logins does, and cached
-sessions are then validated again.
+A *caller* is an authenticated user with the groups in effect. ``version`` changes whenever a table
+that affects logins does, and cached sessions are then validated again.
 """
 
 from __future__ import annotations
@@ -33,10 +32,12 @@ from oned.api.logins.credentials import (
     accept_token,
     build_caller,
     find_token,
+    has_sealed_secret,
+    looks_generated,
 )
-from oned.api.logins.guessing import GuessLimiter
-from oned.api.logins.guessing import TooManyGuesses as TooManyGuesses  # noqa: PLC0414
+from oned.api.logins.guesses import network_of
 from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account_name
+from oned.api.logins.login_queue import Attempt
 from oned.api.logins.password_checks import PasswordChecks
 from oned.api.logins.tickets import PREFIX, Tickets
 from oned.clock_and_rng import Sources
@@ -45,7 +46,7 @@ from oned.fitness.clocks import JUMP_SECONDS
 from oned.model.access.callers import ONEADMIN, Caller
 from oned.model.accounts import second_factors, users
 from oned.model.accounts.users import User
-from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure
+from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure, FailureKind
 from oned.model.tables.entry import Reader
 from oned.transactions.hashing import Hasher
 
@@ -67,12 +68,23 @@ class _Session:
     expires: float
     version: int
     address: str
-    is_guessable: bool
     is_single_factor: bool
 
 
 class NoUsers(StorageError):
     """This server has no user table until it gets a snapshot, so it cannot check passwords."""
+
+
+class LacksKey(Failure):
+    """The secret may be right, but this server cannot decrypt those with which to compare it."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            Code.INTERNAL,
+            "Cannot process request, this server lacks the zone's file one_key, and so cannot check"
+            " tokens. Try another server, and see 'onezone check'",
+            kind=FailureKind.TRANSIENT,
+        )
 
 
 class NeedsToken(Failure):
@@ -94,11 +106,10 @@ class Authenticator:
         default_umask: for users whose template has none.
         expiration: seconds for which a session is cached; 0 disables the cache.
         sources: the time of day, and the key of the session cache.
-        refused: called with a reason when a login is rate-limited.
         creates_users: unknown names are looked up in the LDAP directory.
         tickets: checks the console's sessions.
-        seats: how many passwords may wait in ``slow_down``.
         hasher: computes slow hashes.
+        lacks_key: returns True while this server cannot decrypt the zone's credentials.
     """
 
     def __init__(
@@ -107,12 +118,12 @@ class Authenticator:
         default_umask: int,
         expiration: float,
         sources: Sources,
-        refused: Callable[[str], object] | None = None,
         creates_users: bool = False,
         tickets: Tickets | None = None,
-        seats: int = 256,
         hasher: Hasher | None = None,
+        lacks_key: Callable[[], bool] = bool,
     ) -> None:
+        self._lacks_key = lacks_key
         self._tickets = tickets
         self._creates_users = creates_users
         self._verdicts = Verdicts()
@@ -124,19 +135,15 @@ class Authenticator:
         self._keyed_hash = hashlib.blake2b(digest_size=32, key=bytes.fromhex(sources.token(32)))
         self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._users = UserCache(USERS_MAX)
-        self._limiter = GuessLimiter(self._users, self._hash, refused, seats)
-        self._guesses = self._limiter.guesses
-        self._passwords = PasswordChecks(
-            hasher or Hasher(), self._users, self._limiter, self._clock
-        )
+        self._passwords = PasswordChecks(hasher or Hasher(), self._users, self._clock)
 
     def caller(
         self, session: str, *, reader: Reader, version: int, address: str = ""
     ) -> Caller | None:
         """Return the session's caller, or None if the session is invalid.
 
-        A valid password or token is cached, and a wrong password counts towards the throttle.
-        Await ``verify_password`` before the first check of a call's session.
+        A valid password or token is cached. Guesses are not slowed down here, so a call's first
+        check must use ``Services.authenticate``.
 
         Args:
             session: the credentials, which are a call's first parameter.
@@ -145,9 +152,9 @@ class Authenticator:
             address: the client's address.
 
         Raises:
-            TooManyGuesses: the login is throttled, so the session was not checked.
+            LacksKey: this server cannot tell whether the secret is right.
             NeedsToken: the secret is right, but the user needs a second factor.
-            NoUsers: this server has no copy of the users yet. This does not count as a guess.
+            NoUsers: this server has no copy of the users yet.
         """
         if len(session) > _SESSION_LENGTH_MAX:
             return None
@@ -155,14 +162,8 @@ class Authenticator:
             return self._ticket_caller(session, reader, address)
         key = self._hash(session)
         now = self._clock()
-        cached = self._sessions.get(key)
-        if self._guesses or cached is None:
-            # Also for a cached session, since accepting it would reveal that the guess is right.
-            self._limiter.check(session, reader, address, now)
-        if cached is not None:
+        if (cached := self._sessions.get(key)) is not None:
             if now < cached.expires and self._unchanged(cached, reader, version):
-                if cached.is_guessable and (self._guesses or cached.address != address):
-                    self._limiter.prove(session, address)
                 self._sessions.move_to_end(key)
                 if cached.address != address:
                     cached.address, cached.caller = address, replace(cached.caller, address=address)
@@ -172,7 +173,10 @@ class Authenticator:
         if accepted is None:
             if not _has_users(reader):
                 raise NoUsers("this server has no copy of the zone's database yet")
-            self._limiter.count_failure(session, reader, address, now)
+            if self._lacks_key():
+                user = self._users.get(session.partition(":")[0], reader)
+                if user and user.enabled and has_sealed_secret(user):
+                    raise LacksKey
             return None
         return self._admit(session, names, accepted, reader, version=version, address=address)
 
@@ -188,75 +192,70 @@ class Authenticator:
     ) -> Caller:
         """Build the caller for an accepted secret, cache the session, and return the caller.
 
-        A right password also resets its throttle. A change to any of the users in ``names``
-        invalidates the cached session.
+        A change to any of the users in ``names`` invalidates the cached session.
 
         Raises:
             NeedsToken: the user needs a second factor.
         """
-        if accepted.is_password:
-            self._guesses.right(*self._limiter.keys(session, address))
-        elif accepted.is_guessable:
-            self._limiter.prove(session, address)
         caller = build_caller(accepted, reader, address, "api", self._default_umask)
         if accepted.is_single_factor and second_factors.needs_token(reader, accepted.user):
             raise NeedsToken(caller)
         if self._expiration > 0:
             expires = min(self._latest + self._expiration, accepted.expires)
             self._sessions[self._hash(session)] = _Session(
-                caller,
-                tuple(names),
-                expires,
-                version,
-                address,
-                accepted.is_guessable,
-                accepted.is_single_factor,
+                caller, tuple(names), expires, version, address, accepted.is_single_factor
             )
             if len(self._sessions) > SESSIONS_MAX:
                 self._sessions.popitem(last=False)
         return caller
 
-    async def slow_down(self, session: str, reader: Reader, address: str) -> None:
-        """Delay a password check if logins for many different users have failed from ``address``.
+    def attempt(self, session: str, reader: Reader, address: str) -> Attempt | None:
+        """Describe a login for the queue, or return None if its secret cannot be guessed.
 
-        Await this before ``caller``. Tokens, and passwords that have recently worked from the
-        address, are not delayed. If too many logins are waiting, each name still gets one immediate
-        attempt, so that filling the queue locks nobody out.
-
-        Raises:
-            TooManyGuesses: too many logins are waiting, and the name has failed from this address.
+        That is so for tickets, services' tokens, and the user's generated tokens, even if expired.
         """
-        if address:  # Otherwise the call did not come over the network.
-            session = session[:_SESSION_LENGTH_MAX]
-            await self._limiter.slow_down(session, reader, address, self._clock())
+        name, separator, secret = session.partition(":")
+        is_ticket = not separator and session.startswith(PREFIX)
+        if is_ticket or not 0 < len(session) <= _SESSION_LENGTH_MAX:
+            return None
+        is_like_token = looks_generated(secret)
+        if (user := self._users.get(name, reader)) is None:
+            name = account_name(name) or name  # All spellings of an LDAP name share one count.
+            user = self._users.get(name, reader)
+        elif (user.driver == SERVER_CIPHER and ":" in secret) or (
+            is_like_token and find_token(user, secret)
+        ):
+            return None
+        network = network_of(address)
+        return Attempt(
+            session=self._hash(f"{network} {session}"),
+            who=self._hash(f"{network} {is_like_token} {name}"),
+            address=address,
+            user=user.name if user else "",
+            is_like_token=is_like_token,
+        )
+
+    def is_users_token(self, session: str, reader: Reader) -> bool:
+        """Return True if the session's secret is a login token of its user, even an expired one."""
+        name, _, secret = session.partition(":")
+        user = self._users.get(name, reader)
+        return user is not None and find_token(user, secret) is not None
 
     async def verify_password(
-        self, session: str, reader: Callable[[], Reader], address: str
+        self, session: str, reader: Callable[[], Reader], attempt: Attempt
     ) -> None:
         """Compute the slow hash that ``caller`` needs to check this session, if it needs one.
 
         Raises:
-            TooManyGuesses: the login is throttled.
             Failure: too many hashes are waiting.
         """
-        if len(session) <= _SESSION_LENGTH_MAX:
-            await self._passwords.verify(session, self._hash(session), reader, address)
-
-    def has_failed(self, session: str, address: str) -> bool:
-        """Return True if this very session has recently failed from ``address``."""
-        attempt = self._limiter.keys(session[:_SESSION_LENGTH_MAX], address)[1]
-        return self._guesses.is_repeat(attempt, self._clock())
-
-    @property
-    def has_guesses(self) -> bool:
-        """Whether the throttle has any failed login on record."""
-        return bool(self._guesses)
+        await self._passwords.verify(session, self._hash(session), reader, attempt)
 
     def known(self, session: str, *, reader: Reader, version: int, address: str) -> Caller | None:
         """Return a session's caller from the cache, or None if there is no valid entry.
 
-        The entry counts only if the session was last accepted from ``address``. A miss is not
-        throttled, so other addresses could otherwise use this lookup to test passwords.
+        The entry counts only if the session was last accepted from ``address``. A miss takes
+        no turn, so other addresses could otherwise use this lookup to test passwords.
         """
         now = self._clock()
         cached = self._sessions.get(key := self._hash(session[: _SESSION_LENGTH_MAX + 1]))
@@ -265,13 +264,11 @@ class Authenticator:
         self._sessions.move_to_end(key)
         return cached.caller if self._unchanged(cached, reader, version) else None
 
-    def directory_name(
-        self, session: str, reader: Reader, address: str, *, again: bool
-    ) -> str | None:
+    def directory_name(self, session: str, reader: Reader, *, again: bool) -> str | None:
         """Return the account's name if LDAP must verify this session now, and otherwise None.
 
-        No lookup is due for users of other drivers, for login tokens, or while the login is
-        throttled. A cached LDAP result suffices too, unless ``again`` is set.
+        No lookup is due for users of other drivers, or for login tokens. A cached LDAP result
+        suffices too, unless ``again`` is set.
         """
         name, _, secret = session.partition(":")
         if not secret or len(session) > _SESSION_LENGTH_MAX:
@@ -287,7 +284,7 @@ class Authenticator:
         verdict = self._verdicts.get(self._hash(session))
         if verdict and user and verdict.is_for(user) and now < verdict.expires and not again:
             return None
-        return None if self._guesses.pause(*self._limiter.keys(session, address), now) else name
+        return name
 
     def note_verdict(self, session: str, user: User | None) -> None:
         """Replace a session's cache entries with the result of an LDAP check.
@@ -314,10 +311,7 @@ class Authenticator:
         return now
 
     def _ticket_caller(self, ticket: str, reader: Reader, address: str) -> Caller | None:
-        """Return the caller of a console ticket, or None if the ticket is invalid.
-
-        Tickets cannot be guessed, so the login throttle does not apply.
-        """
+        """Return the caller of a console ticket, or None if the ticket is invalid."""
         if self._tickets is None or (holder := self._tickets.check(ticket, reader)) is None:
             return None
         user, token, _ = holder
@@ -358,7 +352,7 @@ class Authenticator:
             user = self._users.get(verdict.name, reader)
             expires = verdict.expires + GRACE_SECONDS
             if user and verdict.is_for(user) and _uses_directory(user) and now < expires:
-                return [user], Accepted(user, users.NO_EGID, expires, is_password=True)
+                return [user], Accepted(user, users.NO_EGID, expires)
         name, separator, secret = session.partition(":")
         user = self._users.get(name, reader) if separator else None
         if user is None or not user.enabled or not secret:

@@ -37,14 +37,8 @@ class Accepted:
     egid: int
     expires: float
     token: str = field(default="", repr=False)
-    is_password: bool = False
     service: str = ""
     is_verified: bool = False
-
-    @property
-    def is_guessable(self) -> bool:
-        """Whether the secret is a password, or a login token that its user has chosen."""
-        return self.is_password or bool(self.token and not looks_generated(self.token))
 
     @property
     def is_single_factor(self) -> bool:
@@ -98,6 +92,11 @@ def find_token(user: User, secret: str) -> users.LoginToken | None:
         if hmac.compare_digest(token.token.encode(), secret_bytes):
             return None if at_rest.is_sealed(token.token) else token
     return None
+
+
+def has_sealed_secret(user: User) -> bool:
+    """Return True if this server cannot decrypt the user's password or one of the tokens."""
+    return any(map(at_rest.is_sealed, (user.password, *(token.token for token in user.tokens))))
 
 
 def accept_token(user: User, secret: str, now: float) -> Accepted | None:

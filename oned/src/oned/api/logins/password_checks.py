@@ -23,8 +23,7 @@ from oned.api.logins.credentials import (
     find_token,
     looks_generated,
 )
-from oned.api.logins.guessing import GuessLimiter
-from oned.api.logins.throttle import network_of
+from oned.api.logins.login_queue import Attempt
 from oned.model.accounts import passwords
 from oned.model.accounts.passwords import HashInput
 from oned.model.accounts.users import CORE_DRIVER, NO_EGID, User
@@ -44,7 +43,7 @@ _CROWDED_WAIT_SECONDS = 1.0
 Sharing a job must not let a flood hold all connections.
 """
 
-_ATTEMPTS = 3
+_JOBS_MAX = 3
 """Jobs for one login. It needs another if its job is dropped, or the stored hash changes."""
 
 
@@ -60,11 +59,8 @@ class _Right(NamedTuple):
 class PasswordChecks:
     """The results of one server's password checks, and the checks in progress."""
 
-    def __init__(
-        self, hasher: Hasher, users: UserCache, limiter: GuessLimiter, clock: Callable[[], float]
-    ) -> None:
+    def __init__(self, hasher: Hasher, users: UserCache, clock: Callable[[], float]) -> None:
         self._users = users
-        self._limiter = limiter
         self._clock = clock
         self._hasher = hasher
         self._waiting = 0
@@ -73,30 +69,28 @@ class PasswordChecks:
         self._running: dict[tuple[bytes, str], asyncio.Future[str | None]] = {}
 
     async def verify(
-        self, session: str, key: bytes, reader: Callable[[], Reader], address: str
+        self, session: str, key: bytes, reader: Callable[[], Reader], attempt: Attempt
     ) -> None:
         """Compute the slow hash that ``accept`` needs for this session, if it needs one.
 
         Concurrent checks of one session share a hash, which continues if they are cancelled.
 
         Raises:
-            TooManyGuesses: the login is throttled.
             Failure: too many hashes are waiting.
         """
         name, _, secret = session.partition(":")
-        for attempt in range(_ATTEMPTS + 1):
+        for number in range(_JOBS_MAX + 1):
             user = self._users.get(name, reader()) if secret else None
             if user is None or not self._needs_hash(user, secret, key):
                 return
-            self._limiter.check(session, reader(), address, self._clock())
-            if attempt == _ATTEMPTS:
+            if number == _JOBS_MAX:
                 raise transient(BUSY)
-            await self._wait_for_hash(user, secret, key, address)
+            await self._wait_for_hash(user, secret, key, attempt)
 
-    async def _wait_for_hash(self, user: User, secret: str, key: bytes, address: str) -> None:
+    async def _wait_for_hash(self, user: User, secret: str, key: bytes, attempt: Attempt) -> None:
         """Start or join the job that hashes ``secret``, and wait. There may be no result then."""
         shared = self._running.get((key, user.password))
-        job = shared or self._start(user, secret, key, address)
+        job = shared or self._start(user, secret, key, attempt)
         timeout = _CROWDED_WAIT_SECONDS if shared and self._waiting >= QUEUED_MAX else None
         self._waiting += 1
         try:
@@ -114,8 +108,8 @@ class PasswordChecks:
         """
         is_right = self._result(user, password, key)
         if is_right is None and self._was_right_before_conversion(user, key):
-            return Accepted(user, NO_EGID, -math.inf, is_password=True)
-        return Accepted(user, NO_EGID, math.inf, is_password=True) if is_right else None
+            return Accepted(user, NO_EGID, -math.inf)
+        return Accepted(user, NO_EGID, math.inf) if is_right else None
 
     def _needs_hash(self, user: User, secret: str, key: bytes) -> bool:
         """Return True if only a new slow hash can tell whether ``secret`` logs the user in."""
@@ -156,28 +150,18 @@ class PasswordChecks:
         )
 
     def _start(
-        self, user: User, secret: str, key: bytes, address: str
+        self, user: User, secret: str, key: bytes, attempt: Attempt
     ) -> asyncio.Future[str | None]:
         """Queue the hash of ``secret``, and return its future.
 
-        Probable dead tokens, and names that have failed, go last among the address's jobs. The job
-        is dropped if the login is paused by the time of its turn, or its result is known by then.
+        The job is dropped if its result is known by the time of its turn.
         """
         stored = user.password
-        guesses = self._limiter.guesses
-        who, attempt = self._limiter.keys(f"{user.name}:{secret}", address)
-        is_like_token = looks_generated(secret)
-
-        def is_wanted() -> bool:
-            is_paused = guesses.pause(who, attempt, self._clock()) > 0
-            return not is_paused and self._result(user, secret, key) is None
-
         job = Job(
-            network_of(address),
+            attempt.network,
             HashInput.salted_like(passwords.digest_for(stored, secret), stored),
-            expected=stored,
-            is_doubtful=lambda: is_like_token or guesses.has_failed(who, self._clock()),
-            is_wanted=is_wanted,
+            is_doubtful=attempt.is_doubtful,
+            is_wanted=lambda: self._result(user, secret, key) is None,
         )
         self._running[key, stored] = job.result
         job.result.add_done_callback(partial(self._finish, user, key))

@@ -11,8 +11,10 @@ from __future__ import annotations
 
 import structlog
 
+from oned.api.forwarding import TIMEOUT_SECONDS
 from oned.api.freshness import REMOVED, Tables
-from oned.api.logins.authenticator import NoUsers, TooManyGuesses
+from oned.api.logins.authenticator import NoUsers
+from oned.api.logins.login_queue import PATIENCE_SECONDS, TooManyGuesses
 from oned.api.services import Services
 from oned.api.steps.request import Request
 from oned.errors import StorageError
@@ -30,6 +32,9 @@ CALLS_EACH = 1024
 
 The limit on connections does not bound them, since a write continues when its client disconnects.
 """
+
+_FORWARDED_PATIENCE_SECONDS = TIMEOUT_SECONDS - 3
+"""A forwarded call leaves the login queue while its follower still waits for the answer."""
 
 _log = structlog.get_logger()
 
@@ -51,8 +56,8 @@ class Authentication:
 
         Return the caller and the database's freshness.
 
-        May wait for the login throttle, a slow hash and LDAP. An LDAP login may create or update
-        the user's account.
+        May wait in the login queue, and for a slow hash and LDAP. An LDAP login may create or
+        update the user's account.
 
         Raises:
             Fault: the call has no session.
@@ -106,24 +111,26 @@ class Authentication:
 
         Raises:
             Fault: the call has no session.
-            Failure: the session is invalid or throttled, or this server cannot check it.
+            Failure: the session is invalid, or this server cannot check it.
         """
         session = self._session_of(request)
-        services = self._services
         try:
-            # While guesses are slowed down, an answer must not reveal that a session is cached.
-            is_checked = known and not services.authenticator.has_guesses
-            address = request.envelope.work.address
-            caller = known if is_checked else services.caller(session, address)
-        except (NoUsers, TooManyGuesses) as error:
+            caller = known or self._services.caller(session, request.envelope.work.address)
+        except NoUsers as error:
             raise _unchecked(error) from None
         return self._conclude(request, caller)
 
     async def _check_new_session(self, request: Request) -> Caller:
-        """Do what ``check_session`` does, after waiting for the throttle, LDAP or a slow hash."""
+        """Do what ``check_session`` does, after waiting for its turn, LDAP or a slow hash."""
         session = self._session_of(request)
+        envelope = request.envelope
         try:
-            caller = await self._services.authenticate(session, request.envelope.work.address)
+            caller = await self._services.authenticate(
+                session,
+                envelope.work.address,
+                patience=_FORWARDED_PATIENCE_SECONDS if envelope.hops else PATIENCE_SECONDS,
+                is_vouched=envelope.is_vouched,
+            )
         except (NoUsers, TooManyGuesses) as error:
             raise _unchecked(error) from None
         return self._conclude(request, caller)

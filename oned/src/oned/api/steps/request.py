@@ -25,6 +25,7 @@ class Envelope(Struct, frozen=True):
         connection: the client's. A read is cancelled if it is closed.
         is_responding: the response's headers have been sent, as for the calls of a multicall.
         is_chunked: a streamed response uses chunked encoding, which HTTP/1.0 lacks.
+        is_vouched: it has the signature of a server, which has authenticated and forwarded it.
     """
 
     body: bytes
@@ -35,6 +36,7 @@ class Envelope(Struct, frozen=True):
     connection: Connection | None = None
     is_responding: bool = False
     is_chunked: bool = True
+    is_vouched: bool = False
 
 
 class Request(Struct, frozen=True):

@@ -62,6 +62,20 @@ class Routing:
                 return await self.forward(request, wait=0)
         return None
 
+    async def forward_unchecked(self, request: Request) -> bytes | None:
+        """Forward a call whose session this server cannot check, and return the leader's response.
+
+        Return None if this server is no follower, or the call asks about this very server. All such
+        calls share one user's connections, since anyone can send them.
+        """
+        method = request.method
+        status = self._database.status()
+        is_local = method.where is Where.ANYWHERE and not method.linearizable
+        if is_local or status.role is not Role.FOLLOWER:
+            return None
+        async with self._forwarder.turn("unchecked sessions", status.term):
+            return await self.forward(request, wait=LEADERLESS_SECONDS)
+
     async def forward_to_successor(
         self, request: Request, reason: NotLeader | PassToNewLeader
     ) -> bytes:

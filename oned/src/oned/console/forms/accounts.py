@@ -9,11 +9,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
-from oned.api.logins.authenticator import TooManyGuesses
+from oned.api.logins.login_queue import TooManyGuesses
 from oned.console.forms import user_schedules
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
@@ -79,11 +78,16 @@ class Password(_WithPassword):
     NAME = "user-password"
     TITLE = "Change password"
 
+    _fault = ""
+
     async def load(self) -> None:
-        """Hash the current password, if one was entered, so that ``call`` can check it."""
+        """Verify the current password, if one was entered. A wrong one is a failed login."""
         if current := self.typed.get("CURRENT"):
-            with suppress(TooManyGuesses):  # ``call`` reports this at the field.
-                await self.viewer.verify_password(current)
+            try:
+                is_right = await self.viewer.has_password(current)
+                self._fault = "" if is_right else "This password is wrong"
+            except TooManyGuesses as error:
+                self._fault = str(error)
 
     def fields(self) -> Iterator[Field]:
         """Ask for a new password, and for the current one if users change their own.
@@ -98,19 +102,14 @@ class Password(_WithPassword):
         yield from self.password_fields("New password")
 
     def call(self) -> ApiCall:
-        """Verify the current password, if one was entered, and build the ``one.user.passwd`` call.
+        """Build the ``one.user.passwd`` call.
 
-        Raises ``Refused`` if the new password differs from its confirmation, or if the current
-        password is wrong or throttled. A wrong password counts as a failed login.
+        Raises ``Refused`` if the new password differs from its confirmation, or if ``load`` has not
+        accepted the current one.
         """
         password = self.password()
-        if current := self.values.get("CURRENT"):
-            try:
-                is_right = self.viewer.has_password(current)
-            except TooManyGuesses as error:
-                raise Refused("CURRENT", str(error)) from None
-            if not is_right:
-                raise Refused("CURRENT", "This password is wrong")
+        if self._fault:
+            raise Refused("CURRENT", self._fault)
         return ApiCall("one.user.passwd", self.id, password)
 
     def notes(self) -> list[str]:

@@ -20,7 +20,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned import __version__
-from oned.api.logins.throttle import Guesses, network_of
+from oned.api.logins.guesses import Guesses, network_of
 from oned.constants import SERVER_NAME
 from oned.errors import ConfigError, OnedError, PeerError
 from oned.net import pki, tls
@@ -225,7 +225,7 @@ class Issuer:
 
     def _require_patience(self, request: web.Request) -> None:
         """Raise HTTP 429 while the client's network must pause after too many wrong tokens."""
-        if self._guesses.pause(network_of(request.remote or "").encode(), b"", self._clock()):
+        if self._guesses.pause(network_of(request.remote or "").encode(), self._clock()):
             raise web.HTTPTooManyRequests(text="too many wrong tokens: try again in 10 seconds")
 
     def _refuse_token(self, request: web.Request) -> NoReturn:

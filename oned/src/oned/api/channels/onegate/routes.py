@@ -21,6 +21,7 @@ from oned.api.channels.onegate.messages import UPDATE_VM, Reply, Request
 from oned.api.channels.onegate.views import Json, Views
 from oned.api.dispatcher import Dispatcher
 from oned.api.freshness import REMOVED, Tables
+from oned.api.logins.authenticator import LacksKey
 from oned.api.peer_calls import PeerFailure
 from oned.api.services import Services
 from oned.errors import ProposalError, StorageError, TemplateError
@@ -120,7 +121,7 @@ class Routes:
 
         Raises:
             Refusal: the VM or the token is invalid, or the owner or the token's signer is disabled.
-                The failed login is audited.
+                The failed login is audited. Also if this server cannot decrypt the signer's key.
         """
         call = self._call(SERVER)
         vm = Vm.load(call.reader, int(request.vm)) if _ID.fullmatch(request.vm) else None
@@ -130,6 +131,8 @@ class Routes:
             owner = denials.load(call.reader, vm.uid)
             if signer and owner and denials.add_to(call.reader, signer).enabled and owner.enabled:
                 return vm, replace(gate_tokens.owner_of(owner, vm), address=address, via="onegate")
+        if self._services.observed.lacks_key():
+            raise Refusal.of(LacksKey())
         self._services.audit.login("", address, via="onegate", way="token", error="AUTHENTICATION")
         raise Refusal(401, "Not authorized")
 
