@@ -37,12 +37,12 @@ def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m proof.exhaust", description=__doc__)
     default = Bounds()
     for field in fields(Bounds):
-        name, value = f"--{field.name}", getattr(default, field.name)
+        name, value = f"--{field.name.replace('_', '-')}", getattr(default, field.name)
         if field.name == "name":
             continue
         if field.name == "start":
             parser.add_argument(name, choices=sorted(STARTS), default=None, help=f"({value})")
-        elif field.name == "batches":
+        elif isinstance(value, bool):
             parser.add_argument(name, action="store_true", default=None)
         else:
             parser.add_argument(name, type=int, default=None, help=f"at most ({value}); -1: any")

@@ -44,6 +44,8 @@ class Bounds:
         messages: messages in flight at once, of those that will ever arrive.
         start: the state to start from, a key of ``space.STARTS``.
         batches: whether inputs may share a write, as in the driver's loop.
+        slow_disks: whether a request or an election timer may find a disk slow or stuck, any number
+            of times.
     """
 
     name: str = "zone"
@@ -60,6 +62,7 @@ class Bounds:
     messages: int = 1
     start: str = "new"
     batches: bool = False
+    slow_disks: bool = False
 
     @property
     def budgets(self) -> tuple[int, ...]:
@@ -75,7 +78,7 @@ class Bounds:
         parts = [f"{self.servers} servers"]
         for field in fields(self):
             value = getattr(self, field.name)
-            if field.name in ("name", "servers", "start", "batches", "messages") or not value:
+            if field.name.upper() not in Cost.__members__ or not value:
                 continue
             word = field.name if value != 1 else _SINGULAR.get(field.name, field.name[:-1])
             parts.append(f"any {word}" if value == UNCOUNTED else f"{value} {word}")
@@ -84,4 +87,6 @@ class Bounds:
             parts.append(f"start {self.start}")
         if self.batches:
             parts.append("inputs share writes")
+        if self.slow_disks:
+            parts.append("slow and stuck disks")
         return ", ".join(parts)

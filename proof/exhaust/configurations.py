@@ -7,6 +7,9 @@ from proof.exhaust.bounds import Bounds
 DEFAULT = (
     Bounds("elections", elections=2, entries=1, crashes=0, messages=2),
     Bounds("zone", elections=2, entries=2, crashes=1, messages=1),
+    Bounds(
+        "slow-disks", elections=1, entries=1, crashes=1, duplicates=1, messages=2, slow_disks=True
+    ),
     Bounds("shared-writes", elections=1, entries=1, crashes=1, messages=2, batches=True),
     Bounds("crash", elections=1, entries=1, crashes=1, messages=3),
     Bounds("figure-8", elections=2, entries=0, crashes=0, messages=2, start="diverged"),
@@ -14,6 +17,7 @@ DEFAULT = (
     Bounds("heartbeats", elections=1, entries=1, crashes=0, heartbeats=1, messages=2),
     Bounds("two-crashes", elections=1, entries=1, crashes=2, messages=2),
     Bounds("compaction", elections=2, entries=0, crashes=0, purges=1, messages=2),
+    Bounds("slow-elections", elections=2, entries=0, crashes=0, messages=2, slow_disks=True),
     Bounds("duplicates", elections=1, entries=1, crashes=0, duplicates=1, messages=2),
     Bounds("transfer", elections=1, entries=0, crashes=0, transfers=1, messages=2),
     Bounds("connections", elections=1, entries=1, crashes=0, breaks=1, messages=2),

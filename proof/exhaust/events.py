@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
+from unittest.mock import patch
 
-from oned.raft.messages import SnapshotOffer, VoteRequest
+from oned.raft import machine, types
+from oned.raft.messages import AppendRequest, SnapshotOffer, VoteRequest
 from oned.raft.progress import Flow
 from oned.raft.types import Configuration, Index, Member, ServerId, Term
 from proof.exhaust.bounds import Bounds, Cost
@@ -37,8 +40,49 @@ class Event(NamedTuple):
     entry: int = 0
 
 
-def arrivals(mailbox: Mailbox, number: int) -> Iterator[Event]:
+def arrivals(mailbox: Mailbox, number: int, bounds: Bounds) -> Iterator[Event]:
     """Yield the events that the arrival of a message can cause."""
+    yield from _arrivals(mailbox, number)
+    if not bounds.slow_disks:
+        return
+    # Only requests add to the replies that wait for a disk.
+    match message := mailbox.messages[number]:
+        case AppendRequest():
+            begins = Event("arrives, first of its round", Cost.FREE, partial(_new_round, message))
+            for event in (*_arrivals(mailbox, number), begins):
+                yield from _waiting_for_disk(event)
+        case VoteRequest():
+            for event in _arrivals(mailbox, number):
+                yield from _waiting_for_disk(event)
+        case _:
+            pass
+
+
+def _new_round(request: AppendRequest, server: Server) -> None:
+    """Deliver a request as the first of a heartbeat round. The mailbox keeps no rounds."""
+    server.core.receive(AT_ONCE, replace(request, round=server.core.reads.heartbeat + 1))
+
+
+def _waiting_for_disk(event: Event) -> Iterator[Event]:
+    """Yield an event as it happens while the disk is slow, and while it is stuck."""
+    for disk in (types.Disk.SLOW, types.Disk.STUCK):
+        label = f"{event.label}, the disk {disk.value}"
+        yield event._replace(label=label, act=partial(_act_with_disk, disk, event.act))
+
+
+def _act_with_disk(disk: types.Disk, act: Callable[[Server], object], server: Server) -> None:
+    """Run one input with the disk's state set, as ``oned.node.disk_watch`` sets it before each.
+
+    A stuck server keeps only one waiting message here, so that a small zone reaches the limit.
+    """
+    server.core.disk = disk
+    with patch.object(machine, "WAITING_MESSAGES", 1):
+        act(server)
+    server.core.disk = types.Disk.QUICK
+
+
+def _arrivals(mailbox: Mailbox, number: int) -> Iterator[Event]:
+    """Yield the events that the arrival of a message can cause while the disk is quick."""
     message = mailbox.messages[number]
     match message:
         case Snapshot():
@@ -79,11 +123,14 @@ def happenings(local: Local, bounds: Bounds) -> Iterator[Event]:
         for seen in local.leader_state.seen:
             yield from _leading_peer(seen, bounds)
     elif local.core.may_campaign:
-        yield Event(
+        timer = Event(
             "has heard no leader until its election timer",
             Cost.ELECTIONS,
             lambda s: s.core.tick(AT_ELECTION),
         )
+        yield timer
+        if bounds.slow_disks:  # It starts no election, so it needs no budget.
+            yield from _waiting_for_disk(timer._replace(cost=Cost.FREE))
 
 
 def _leading(local: Local, bounds: Bounds) -> Iterator[Event]:

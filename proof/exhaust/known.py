@@ -43,7 +43,7 @@ KNOWN: dict[type, tuple[str, str]] = {
     HardState: ("term voted_for", ""),
 }
 """For each class, the attributes that are frozen and thawed, and those that keep their initial
-value because they only serve reads, leases, timers and logging.
+value because they only serve reads, leases, timers and logging. Events bring their own ``disk``.
 
 No search runs until a new attribute is added to one of the two.
 """

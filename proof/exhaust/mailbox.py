@@ -52,7 +52,7 @@ class SnapshotEnded:
 
 Posted = Message | Snapshot | SnapshotEnded
 
-PROJECTED = frozenset(("round", "asks", "answers", "lease", "promised", "stuck"))
+PROJECTED = frozenset(("round", "asks", "answers", "lease", "promised"))
 """Fields that are zeroed.
 
 They release reads, renew leases and expose rolled-back disks, none of which is searched, and no
@@ -64,7 +64,7 @@ KNOWN_FIELDS: dict[type, str] = {
     VoteRequest: "term sender to last_index last_term pre transfer",
     VoteReply: "term sender to granted pre",
     AppendRequest: "term sender to prev_index prev_term entries commit",
-    AppendReply: "term sender to success index hint_term rejected",
+    AppendReply: "term sender to success index hint_term rejected stuck",
     TimeoutNow: "term sender to",
     SnapshotOffer: "term sender to index",
     Snapshot: "term sender to index index_term configuration tables",

@@ -120,7 +120,7 @@ class Servers:
         """Return the steps that the arrival of a message causes, without no-ops."""
         found = self._arrivals.get((number, message))
         if found is None:
-            steps = self._run_all(number, arrivals(self.mailbox, message))
+            steps = self._run_all(number, arrivals(self.mailbox, message, self.bounds))
             found = self._arrivals[number, message] = steps
         return found
 

@@ -56,7 +56,7 @@ def shown(message: Posted) -> str:
         case AppendReply():
             return (
                 f"{head} reply term={message.term} refused={message.rejected}"
-                f" try={message.index}/{message.hint_term}"
+                f" try={message.index}/{message.hint_term}{' stuck' if message.stuck else ''}"
             )
         case _:
             return f"{head} {type(message).__name__} term={message.term}"

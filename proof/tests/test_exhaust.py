@@ -14,17 +14,18 @@ from typing import Any
 
 import pytest
 
-from oned.raft import elections, following, replication
+from oned.raft import elections, following, machine, replication
 from oned.raft.leader_state import Leadership
 from oned.raft.log import Log
 from oned.raft.machine import Raft
 from oned.raft.messages import AppendReply, AppendRequest, Message, VoteReply, VoteRequest
 from oned.raft.state import State
-from oned.raft.types import NO_SERVER, HardState, Index, ServerId, Term
+from oned.raft.types import NO_SERVER, Disk, HardState, Index, ServerId, Term
 from oned.raft.writes import Writes
 from proof.exhaust import trace
 from proof.exhaust.__main__ import main
 from proof.exhaust.bounds import Bounds, Cost
+from proof.exhaust.configurations import DEFAULT
 from proof.exhaust.events import arrivals, happenings
 from proof.exhaust.freezing import freeze, thaw
 from proof.exhaust.mailbox import Naming
@@ -108,6 +109,7 @@ def seen_values(search: Search) -> set[tuple[str, ...]]:
     [
         Bounds(elections=1, entries=0, crashes=0, messages=2),
         Bounds(elections=1, entries=0, crashes=1, messages=1),
+        Bounds(elections=1, entries=0, crashes=0, messages=1, slow_disks=True),
     ],
     ids=lambda b: b.told(),
 )
@@ -166,7 +168,7 @@ def test_cores_that_run_on_do_what_the_frozen_ones_did(seed: int) -> None:
     """What a value leaves out has no influence: else a core that still has it would differ."""
     bounds = Bounds(
         elections=12, entries=3, crashes=2, messages=3, heartbeats=9, transfers=1, breaks=2,
-        changes=1, purges=2,
+        changes=1, purges=2, slow_disks=seed % 2 == 1,
     )  # fmt: skip
     space, chance = Space(bounds), Random(seed)
     state = space.start()
@@ -180,7 +182,10 @@ def test_cores_that_run_on_do_what_the_frozen_ones_did(seed: int) -> None:
         )
         server = live[position]
         local = space.servers.locals[space.servers.number(freeze(server))]
-        events = happenings(local, bounds) if message is None else arrivals(space.mailbox, message)
+        if message is None:
+            events = happenings(local, bounds)
+        else:
+            events = arrivals(space.mailbox, message, bounds)
         event = next(event for event in events if event.label == step.label)
         server.sent = []
         event.act(server)
@@ -411,3 +416,60 @@ def test_a_broken_core_is_found_out(
     print(text)
     assert any(part in text.splitlines()[0] for part in promise.split("|"))
     assert "has heard no leader until its election timer" in text
+
+
+def confirms_entries_with_a_round(patch: pytest.MonkeyPatch) -> None:
+    """The reply that does not wait for a slow disk also acknowledges the log."""
+
+    def confirm_round(state: State, request: AppendRequest) -> None:
+        reply = AppendReply(
+            state.term, state.server_id, request.sender, True, state.log.last_index, request.round
+        )
+        state.outbox.append(reply)
+
+    patch.setattr(following, "confirm_round", confirm_round)
+
+
+def sends_what_it_should_drop(patch: pytest.MonkeyPatch) -> None:
+    """A stuck server makes room by sending the replies that wait for its disk."""
+    original = Raft.receive
+
+    def receive(self: Raft, now: float, message: Message) -> None:
+        if self.disk is Disk.STUCK:
+            oldest = self.writes.messages[: -machine.WAITING_MESSAGES]
+            self.outbox = [*self.outbox, *oldest]
+        original(self, now, message)
+
+    patch.setattr(Raft, "receive", receive)
+
+
+def counts_a_stuck_server(patch: pytest.MonkeyPatch) -> None:
+    """A leader that hears of a stuck disk counts on that server's copy."""
+    original = Leadership.note_reply
+
+    def note_reply(self: Leadership, reply: AppendReply, now: float) -> bool:
+        if reply.stuck:
+            reply = replace(reply, success=True, index=self.log.last_index)
+        return original(self, reply, now)
+
+    patch.setattr(Leadership, "note_reply", note_reply)
+
+
+@pytest.mark.parametrize(
+    ("broken", "promise", "disk"),
+    [
+        (confirms_entries_with_a_round, "acknowledged and not durable", "slow"),
+        (sends_what_it_should_drop, "not durable", "stuck"),
+        (counts_a_stuck_server, "match", "stuck"),
+    ],
+    ids=lambda v: getattr(v, "__name__", ""),
+)
+def test_the_search_of_slow_disks_finds_what_a_search_without_them_misses(
+    monkeypatch: pytest.MonkeyPatch, broken: Patch, promise: str, disk: str
+) -> None:
+    broken(monkeypatch)
+    text = told(next(bounds for bounds in DEFAULT if bounds.name == "slow-disks"))
+    assert promise in text.splitlines()[0]
+    assert f"the disk {disk}" in text
+    _, found = searched(Bounds(elections=1, entries=0, crashes=0, duplicates=1, messages=2))
+    assert found.complete

@@ -29,6 +29,13 @@ SIMULATOR = (
         background=True,
     ),
     Part(
+        "exhaust",
+        "every state of small zones of the Raft core: `make exhaust`",
+        command="-m proof.exhaust --write-table",
+        inputs=("consensus",),
+        background=True,
+    ),
+    Part(
         "mutants",
         "deliberate bugs that the simulator must find",
         command="-m proof.mutants --found-by simulator --write-table",

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import random
 
+from oned.raft.types import Disk
 from tests.oned.raft.world import World
 
-FAULTS = ("propose", "propose", "crash", "restart", "cut", "heal link", "transfer", "wait")
+FAULTS = (
+    *("propose", "propose", "crash", "restart", "cut", "heal link", "transfer", "wait"),
+    *("slow", "stuck", "quick"),
+)
 
 
 def act(world: World, fault: str, chooser: random.Random) -> None:
@@ -25,6 +29,8 @@ def act(world: World, fault: str, chooser: random.Random) -> None:
             world.cut = {server_id}
         case "heal link":
             world.cut = set()
+        case "slow" | "stuck" | "quick":
+            world.servers[server_id].core.disk = Disk(fault)
         case "transfer":
             leader = world.leader()
             target = chooser.choice(list(leader.core.voters)) if leader else None

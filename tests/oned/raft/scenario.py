@@ -24,6 +24,7 @@ messages arrive, only by command. Disks write at once unless ``slow`` says other
     reverse                  what is in flight arrives in the opposite order
     stabilize [quiet]        deliver until nothing is in flight
     slow s1, write s1, fast s1   its writes wait; the one under way is durable; no more waiting
+    disk s1 slow|stuck|quick   what the core is told of its disk
     crash s1 [written]       a write under way is lost, or just made it; restart s1
     cut s1>s2 / cut s1 / heal   one direction, or all of s1's links
     transfer s1 [s2], stepdown s1, unreachable s1 s2, read s1, proven s1, serving s1
@@ -34,6 +35,7 @@ messages arrive, only by command. Disks write at once unless ``slow`` says other
     reads s3                 what became of each of them
     stale s3                 how old its tables can be
     lease s1                 whether it may answer a read without asking anybody
+    quorum s1                whether it counts on a majority's disks, as before a change of members
     compact s1 4, reset s1 s2, snapshot s1>s2 [4]   up to what s1 has applied, or to an index
     caught s1 s4 1           whether s4's log ends less than so many entries before s1's
     forget s1 s4             what s4 acknowledged is void: it has another disk
@@ -46,6 +48,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from oned.raft import types
 from oned.raft.errors import RaftError
 from oned.raft.messages import AppendRequest
 from oned.raft.types import (
@@ -133,6 +136,9 @@ class Commands(Stage):
 
     def do_fast(self, word: str) -> None:
         self.slow.discard(server_id_of(word))
+
+    def do_disk(self, word: str, speed: str) -> None:
+        self.server(word).core.disk = types.Disk(speed)
 
     def do_crash(self, word: str, written: str = "") -> None:
         server = self.server(word)
@@ -318,6 +324,11 @@ class Commands(Stage):
     def do_lease(self, word: str) -> list[str]:
         leased = self.server(word).core.lease_read(self.now)
         return [f"{word} holds a lease" if leased else f"{word} must ask"]
+
+    def do_quorum(self, word: str) -> list[str]:
+        core = self.server(word).core
+        keeps = core.keeps_quorum(self.now, core.configuration)
+        return ["a majority can write" if keeps else "no majority can write"]
 
     def do_caught(self, word: str, peer: str, entries: str) -> list[str]:
         caught = self.server(word).core.caught_up(server_id_of(peer), int(entries))

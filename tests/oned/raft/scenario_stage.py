@@ -92,6 +92,8 @@ def shown(message: Message) -> str:
             return f"{head} after={previous}{sent} commit={message.commit}"
         case AppendReply(success=True):
             return f"{head} ok index={message.index}"
+        case AppendReply(index=0, rejected=0) if message.round:
+            return f"{head} heard round={message.round}{' stuck' if message.stuck else ''}"
         case AppendReply():
             look = at(message.index, message.hint_term)
             return f"{head} refused={message.rejected} try={look}"

@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from oned.raft.types import Configuration, ServerId
+from oned.raft import machine
+from oned.raft.types import Configuration, Disk, ServerId
 from tests.oned.raft.faults import FAULTS, act
 from tests.oned.raft.world import World
 
@@ -105,6 +106,20 @@ def test_leader_hands_over_without_an_election_timeout():
     while world.leader() is None or world.leader().server_id != target:
         world.advance(0.01)
         assert world.now < began + 0.5
+
+
+def test_stuck_server_keeps_few_replies_and_catches_up(monkeypatch):
+    monkeypatch.setattr(machine, "WAITING_MESSAGES", 8)
+    world = World(7, 3, loss=0.0)
+    leader = world.until_leader()
+    stuck = next(server for server in world.live() if server is not leader)
+    stuck.core.disk = Disk.STUCK
+    for _ in range(20):
+        world.propose()
+        world.advance(0.2)
+    assert len(stuck.core.writes.messages) == 8 + 1
+    assert leader.disk.tables[-1] == b"20"
+    recovers_and_agrees(world)
 
 
 def test_uninitialised_server_neither_votes_nor_campaigns():

@@ -9,6 +9,7 @@ from __future__ import annotations
 import random
 from collections.abc import Sequence
 
+from oned.raft import types
 from oned.raft.errors import RaftError
 from oned.raft.log import Log
 from oned.raft.machine import Raft
@@ -27,6 +28,9 @@ from oned.raft.types import (
 from oned.raft.writes import Write
 
 BASE = Index(1)
+
+_WRITE_CHANCE = {types.Disk.QUICK: 0.8, types.Disk.SLOW: 0.02, types.Disk.STUCK: 0.0}
+"""The chance that a write ends within 10 ms, by the state that the core is told of its disk."""
 
 
 class Disk:
@@ -157,7 +161,7 @@ class World:
             for server in self.live():
                 if self.now >= server.core.deadline():
                     server.core.tick(self.now)
-                if self.random.random() < 0.8:
+                if self.random.random() < _WRITE_CHANCE[server.core.disk]:
                     server.finish_write()
                 server.flush()
             self.check()
@@ -200,6 +204,8 @@ class World:
         self.loss, self.cut = 0.0, set()
         for server_id in list(self.down):
             self.restart(server_id)
+        for server in self.servers.values():
+            server.core.disk = types.Disk.QUICK
 
     # --- what can be seen ----------------------------------------------------------
 
