@@ -39,7 +39,7 @@ DOMAIN = """<domain type='{hypervisor}' xmlns:qemu='http://libvirt.org/schemas/d
     <title>{name}</title>
     <uuid>{uuid}</uuid>
     <memory>{memory}</memory>
-    <os><type arch='x86_64' machine='{machine}'>hvm</type></os>
+    <os{efi}><type arch='x86_64' machine='{machine}'>hvm</type>{firmware}</os>
     <devices>
         <emulator><![CDATA[{emulator}]]></emulator>
         {disks}
@@ -93,6 +93,7 @@ rule -I opennebula -m physdev --physdev-is-bridged --physdev-out $tap -j $tap-i
 rule -I opennebula -m physdev --physdev-is-bridged --physdev-in $tap -j $tap-o
 rule -I INPUT -m physdev --physdev-in $tap -j $tap-o
 """
+SECURE_BOOT = "<firmware><feature enabled='yes' name='secure-boot'/></firmware>"
 SECRET = "6f88b54b-5dae-41fe-a43e-b2763f601cfc"
 
 
@@ -180,12 +181,15 @@ class OldVm:
         machine: str = "q35",
         script: str = "",
         emulator: str = "/usr/bin/qemu-system-x86_64",
+        has_secure_boot: bool = False,
     ) -> None:
         db = cloud.db
         self.cloud, self.host, self.state, self.machine = cloud, cloud.hosts[host], state, machine
         self.is_linux = db.objects["IMAGE"][images[0]]["SIZE"] > 1
         self.emulator = "/etc/libvirt/qemu-migratable" if self.is_linux else emulator
         memory = guests.LINUX_MEMORY_MB if self.is_linux else guests.TINY_MEMORY_MB
+        self.has_secure_boot = has_secure_boot
+        memory = max(memory, 256 * has_secure_boot)
         self.oid = db.vm(
             name,
             host=host,
@@ -217,7 +221,7 @@ class OldVm:
         self.create_domain()
         sh(self.host, RULES.format(ip=self.ip), f"{self.domain}-0")
         self.started_as = virsh(self.host, "dumpxml", self.domain)
-        if not self.is_linux:
+        if not (self.is_linux or self.has_secure_boot):
             wait_for_write(self.host, self.domain)
 
     def create_domain(self) -> None:
@@ -230,6 +234,8 @@ class OldVm:
             uuid=self.body["DEPLOY_ID"],
             memory=self.spec["MEMORY"] * 1024,
             machine=self.machine,
+            efi=" firmware='efi'" * self.has_secure_boot,
+            firmware=SECURE_BOOT * self.has_secure_boot,
             emulator=self.emulator,
             disks="".join(map(self._create_disk, self.spec["DISK"])),
             directory=self.directory,

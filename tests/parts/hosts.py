@@ -106,7 +106,7 @@ HOSTS = (
         "adoption of guests in OpenNebula's layout, on files and on Ceph; the return to OpenNebula",
         (
             *files("tests/cloud", "adopted_vms going_back inactive_zone moving_in moving_in_ceph"),
-            "tests/cloud/test_moving_in_old_vms.py",
+            *files("tests/cloud", "moving_in_old_vms moving_in_uefi"),
             "tests/oned/agent/test_adoption.py",
         ),
         needs=("host lab", "Ceph"),

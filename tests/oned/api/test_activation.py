@@ -22,7 +22,7 @@ from oned.resources.hooks.queue import QUEUE
 from oned.resources.reactions import results
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
-from oned.resources.zone.activation import batches, old_settings
+from oned.resources.zone.activation import batches, firmware_files, old_settings
 from oned.storage import tables
 from oned.template import Template
 
@@ -30,13 +30,17 @@ OPTIONS = 'FRONT_ENDS = "old"'
 FINDINGS = {"definition": [], "thin": [], "reserved": {}}
 TPM = "<tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm>"
 VMDK = "<disk><driver type='vmdk'/><target dev='vda'/></disk>"
+UEFI = "<os firmware='efi'/>"
+QCOW2 = "<os firmware='efi'><nvram format='qcow2'>/vars</nvram></os>"
+OWN_LOADER = "<os><loader type='pflash'>/opt/own.fd</loader></os>"
 NO_SPICE = "error: unsupported configuration: spice graphics are not supported with this QEMU"
 
 
-def defined(devices, vm=0, is_running=True):
-    """Return the line in which a machine reports the domain of a VM."""
-    xml = f"<domain><devices>{devices}</devices></domain>"
-    return f"definition {vm} {is_running:d} {b64encode(zlib.compress(xml.encode())).decode()}"
+def defined(devices, vm=0, is_running=True, system="", names=()):
+    """Return the line in which a machine reports the domain of a VM, and its directory's files."""
+    xml = f"<domain><name>one-{vm}</name>{system}<devices>{devices}</devices></domain>"
+    packed = (b64encode(zlib.compress(it.encode())).decode() for it in (xml, "\0".join(names)))
+    return f"definition {vm} {is_running:d} {' '.join(packed)}"
 
 
 def convert(old, folder, use):
@@ -130,6 +134,11 @@ async def test_hooks_are_triggered_only_after_the_activation(outputs, database, 
         ("node1", "0 0\nnft x:1:2: Error: no way a b ^^", "security groups (no way a b)"),
         ("node1", "0 0\nselinux enforcing", "node1: SELinux is enforcing"),
         ("node1", f"0 0\n{defined(TPM)}", "VM 0: libvirt has the state of this guest's TPM"),
+        ("node1", f"0 0\n{defined(TPM, 0, False, names=['checkpoint'])}", "but not its memory"),
+        ("node1", f"0 0\n{defined('', system=OWN_LOADER)}", "/opt/own.fd cannot be kept"),
+        ("node1", f"0 0\n{defined('', system=QCOW2)}", "kept: /vars is not a raw file"),
+        ("node1", f"0 0\n{defined('', system=UEFI)}\nsource 0 denied", "variables cannot be kept"),
+        ("node1", f"0 0\n{defined(TPM, 0, False)}\nsource 0 denied", "TPM cannot be kept: denied"),
         ("node1", f"0 0\n{defined(VMDK)}", "VM 0: The guest uses disk.0 as vmdk"),
         ("old", defined(VMDK, vm=1, is_running=False), "VM 1: The guest uses disk.0 as vmdk"),
         ("node1", f"0 0\n{defined('')}\nrefusal 0 {NO_SPICE}", "VM 0 would not boot again on"),
@@ -154,6 +163,8 @@ async def test_a_problem_prevents_the_activation(outputs, server, typed, *, host
     [
         (defined("<watchdog/>"), "Note: VM 0: Its next boot lacks these devices: watchdog."),
         (f"{defined('')}\nrefusal 0 error: odd", "Note: VM 0 may not boot again on node1: odd."),
+        (f"{defined('', system=UEFI)}\nsource 0 ", "next boot gets blank UEFI variables"),
+        (defined("", system=QCOW2, names=["one-0_VARS.fd"]), "can be activated"),
         (defined(TPM, is_running=False), "can be activated"),
         ("definition 0 1 damaged\ndefinition 99 1 x\ndefinition", "can be activated"),
     ],
@@ -166,6 +177,34 @@ async def test_a_rehearsal_only_notes_what_is_no_certain_failure(
     code, shown, errors = await typed("onezone", "activate", 0, "--front-end", "old", "--check")
     assert (code, note in shown, errors) == (0, True, ""), shown
     assert database.applied == applied
+
+
+async def test_the_variables_of_a_stopped_vm_need_its_last_host(outputs, typed):
+    outputs["old"] = defined("", vm=1, is_running=False, system=UEFI)
+    command = ("onezone", "activate", 0, "--front-end", "old", "--check")
+    assert (await typed(*command))[0] == 0
+    code, shown, errors = await typed(*command, "--skip", "node1")
+    assert code
+    assert "one-1_VARS.fd is out of reach" in shown + errors
+
+
+def test_a_host_says_which_variables_are_missing_or_unusable(tmp_path):
+    (tmp_path / "it's good.fd").write_text("variables")
+    (tmp_path / "empty.fd").touch()
+    (tmp_path / "other.qcow2").touch()
+    (tmp_path / "folder.fd").mkdir()
+    names = ("it's good", "empty", "other", "folder", "missing")
+    sources = [firmware_files.Source(7, f"{tmp_path}/{it}.fd", "/7/own.fd") for it in names]
+    output = subprocess.check_output(["sh"], input=firmware_files.script(sources), text=True)
+    found = firmware_files.findings("node1", sources, re.findall("source (.*)", output))
+    expected = (
+        "empty.fd is empty",
+        "other.qcow2 is not a raw",
+        "folder.fd",
+        "missing.fd is missing",
+    )
+    for (message, is_certain), part in zip(found, expected, strict=True):
+        assert (part in message, is_certain) == (True, "missing" not in part)
 
 
 async def test_a_rule_set_that_cannot_be_rendered_is_reported():

@@ -256,6 +256,16 @@ def test_a_finding_hides_the_key_of_ceph():
     assert vm_devices._listed({"CEPH_KEY": "secret"}, ["CEPH_KEY"]) == "CEPH_KEY = ***"
 
 
+def test_a_filter_in_nic_default_is_kept_for_new_nics_too(imported):
+    cloud = cloud_with({"FILTER": "clean-traffic"}, "fw")
+    spec_of(cloud)["NIC_DEFAULT"] = {"FILTER": "clean-traffic"}
+    zone = running(imported(cloud))
+    assert not zone.findings("unsupported")
+    zone.call("vm.attachnic", 0, TemplateArgument.parse("NIC = [NETWORK_ID = 0]"))
+    finish_orders(zone)
+    assert [nic["FILTER"] for nic in devices(zone)] == ["clean-traffic"] * 2
+
+
 def test_templates_with_a_filter_are_named(imported):
     cloud = cloud_with({})
     filtered = {"FILTER": "clean-traffic"}

@@ -58,6 +58,15 @@ def test_that_hook_never_runs_and_can_be_deleted(imported, cloud, flags, expecte
     assert Hook.load(zone.database, 0) is None
 
 
+@pytest.mark.parametrize("command", ["autostart/host", "/var/lib/one/remotes/hooks/autostart/vm"])
+def test_the_hooks_for_autostart_are_not_needed(imported, cloud, command):
+    cloud.add("HOOK", "autostart", TYPE="state", TEMPLATE=ON_ERROR | {"COMMAND": command})
+    zone = imported(cloud)
+    assert "AUTOSTART is built in" in str(zone.findings("note"))
+    assert "Install" not in str(advice(zone, "HOOK"))
+    assert not Hook.load(zone.database, 0).trigger
+
+
 def test_another_hook_for_failed_hosts_runs_with_a_note(imported, cloud):
     cloud.add("HOOK", "own", TYPE="state", TEMPLATE=ON_ERROR | {"COMMAND": "wrapper.sh"})
     zone = imported(cloud)

@@ -22,7 +22,7 @@ from oned.agent.execution.journal import Journal
 from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import Mounts
 from oned.agent.facets.devices import DEVICES
-from oned.agent.guests import machines
+from oned.agent.guests import machines, variables
 from oned.agent.network.rule_keeper import RuleKeeper
 from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, footprints
 from oned.agent.records import survey, writing
@@ -187,7 +187,11 @@ async def _outcome(attempt: Attempt) -> Result:
         for directory in action.mounts(work):
             await attempt.mounts.space(directory)
         writer = writing.Writer(attempt.mounts, attempt.leader)
+        if machine := work.get("machine"):
+            await variables.collect(attempt, machine)
         result = await writer.accompany(attempt.order, partial(action.run, attempt, work))
+        if machine:
+            await variables.collect(attempt, machine)
         if attempt.warnings:
             result["warning"] = ". ".join(filter(None, (result.get("warning"), *attempt.warnings)))
         return result

@@ -13,7 +13,7 @@ from oned.agent.execution.attempt import clock
 from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.facets.tpms import TPMS
-from oned.agent.guests import halts
+from oned.agent.guests import halts, variables
 from oned.agent.guests.watch import DomainWatch
 from oned.agent.network.firewall import Restorer
 from oned.agent.protocol import Measure, Report, Result
@@ -46,6 +46,7 @@ class Reporter:
         self._leader = leader
         self._datastores = datastores
         self._resumer = halts.Resumer(mounts, leader, datastores)
+        self._variables = variables.Collector(mounts, datastores)
         self._restorer = Restorer(mounts.system)
         self._swtpm = ""
 
@@ -127,6 +128,8 @@ class Reporter:
             if str(error) not in host["problems"]:
                 report["problems"] = [str(error), *host["problems"]]
             return report
+        # Before the leader learns that a guest is off, and moves its files.
+        await self._variables.run([*report["directories"], *shared])
         report["shared"] = [path for path in shared if f"one-{basename(path)}" in domains]
         with suppress(Failed, Unavailable):  # Without the key, the leader keeps the last states.
             states = await self._system.halted_domains() if domains else {}

@@ -22,8 +22,10 @@ from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.formats import snapshot_xml
+from oned.agent.guests import adopted_firmware
 from oned.agent.protocol import CHECKPOINT, Machine, Result, disk_types
 from oned.agent.protocol.adoption import (
+    DEPLOYMENT,
     AdoptImage,
     AdoptVm,
     Findings,
@@ -31,7 +33,6 @@ from oned.agent.protocol.adoption import (
     obstacle,
     used_formats,
 )
-from oned.agent.protocol.devices import TPM_STATE
 from oned.agent.protocol.system_snapshots import description_file
 from oned.agent.storage import directories
 from oned.agent.storage.files.adoption import fetching, links
@@ -39,12 +40,11 @@ from oned.agent.storage.files.adoption.layers import Chain
 from oned.agent.storage.files.volume import data_path
 from oned.agent.storage.guest import Guest
 
-_DEPLOYMENT = "deployment."
 _FREE_TEXTS = ("title", "description", "metadata")
 
 
 async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
-    """Adopt a VM's volumes, directory, TPM and snapshots, and remove its old firewall rules.
+    """Adopt a VM's volumes, directory, firmware state and snapshots, and remove its old rules.
 
     The result says whether the VM runs, and has ``Findings`` about its domain and disks as
     ``details``.
@@ -65,9 +65,12 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
         if (saved := work.get("checkpoint")) and uuid is None:
             await storage.backend(saved).adopt_checkpoint(attempt, saved, machine["directory"])
         definition = await _definition(attempt, machine, uuid)
-        work = _with_formats(work, definition, findings, is_running=uuid is not None)
+        domain = ET.fromstring(definition or "<domain/>")  # noqa: S314
+        is_saved = await attempt.system.exists(f"{machine['directory']}/{CHECKPOINT}")
+        work = _with_formats(work, domain, findings, is_running=bool(uuid), is_saved=is_saved)
         findings["definition"] = re.findall("<[^<]*", definition)
-        await _adopt_tpm(attempt, machine)
+        await adopted_firmware.adopt_tpm(attempt, machine, domain)
+        await adopted_firmware.adopt_variables(attempt, work, domain)
         await _adopt_files(attempt, work, uuid, findings)
         await _adopt_system_snapshots(attempt, work, uuid)
     if uuid:
@@ -117,10 +120,9 @@ async def _remove_device_links(attempt: Attempt, work: AdoptVm) -> None:
 
 
 def _with_formats(
-    work: AdoptVm, definition: str, findings: Findings, *, is_running: bool
+    work: AdoptVm, domain: ET.Element, findings: Findings, *, is_running: bool, is_saved: bool
 ) -> AdoptVm:
-    """Return a copy of ``work`` in which each disk file has the format given in the domain XML
-    ``definition``.
+    """Return a copy of ``work`` in which each disk file has the format given in ``domain``.
 
     The corrected formats are also stored in ``findings``. For a guest that is off, only the disks
     listed in ``work["as_defined"]`` are corrected, because its XML may be older than its disks. A
@@ -136,8 +138,8 @@ def _with_formats(
         for device, disk in disks.items()
         if storage.is_file(disk) and (is_running or device in work.get("as_defined", ()))
     }
-    domain = ET.fromstring(definition or "<domain/>")  # noqa: S314
-    if problem := obstacle(domain, work["machine"], defined, is_running=is_running):
+    machine = work["machine"]
+    if problem := obstacle(domain, machine, defined, is_running=is_running, is_saved=is_saved):
         raise Failed(problem)
     formats = used_formats(domain, defined)
     for device, used in formats.items():
@@ -197,16 +199,14 @@ async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> s
     system = attempt.system
     directory = machine["directory"]
     names = await system.names(directory)
-    suffixes = (it.removeprefix(_DEPLOYMENT) for it in names if it.startswith(_DEPLOYMENT))
+    suffixes = (it.removeprefix(DEPLOYMENT) for it in names if it.startswith(DEPLOYMENT))
     xml = ""
     if uuid:
         xml = await system.facet(DEVICES).domain_xml(uuid)
     elif CHECKPOINT in names:
         xml = await system.facet(OPENNEBULA).saved_definition(f"{directory}/{CHECKPOINT}")
     elif last := max(filter(str.isdecimal, suffixes), key=int, default=""):
-        xml = (await system.read(f"{directory}/{_DEPLOYMENT}{last}") or b"").decode(
-            errors="replace"
-        )
+        xml = (await system.read(f"{directory}/{DEPLOYMENT}{last}") or b"").decode(errors="replace")
     with suppress(ET.ParseError):
         domain = ET.fromstring(xml)  # noqa: S314 (written by libvirt or OpenNebula)
         for graphics in domain.iter("graphics"):
@@ -215,16 +215,6 @@ async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> s
             domain.remove(text)
         return ET.tostring(domain, encoding="unicode")
     return ""
-
-
-async def _adopt_tpm(attempt: Attempt, machine: Machine) -> None:
-    """Copy OpenNebula's backup of the TPM state to our path, unless there is a state already."""
-    system = attempt.system
-    path = f"{machine['directory']}/{TPM_STATE}"
-    if not await system.exists(path):
-        if state := await system.read(f"{machine['directory']}/tpm/{TPM_STATE}"):
-            await attempt.check()
-            await files.replace(system, path, state)
 
 
 async def _adopt_system_snapshots(attempt: Attempt, work: AdoptVm, uuid: str | None) -> None:

@@ -4,10 +4,13 @@ A domain is *halted* if it exists but is paused, asleep or crashed. The *context
 image from which a guest reads its configuration.
 
 machines       the basic actions on VMs; begin reading here
+adopted_firmware
+               brings the UEFI variables and TPM of OpenNebula's guest into its VM's directory
 candidates     has libvirt judge a domain before a guest is stopped for it
 context        writes the context CD
 context_paths  fetches the files of CONTEXT/FILES for it
 halts          describes and resumes halted domains
 tpm            runs a VM's TPM emulator
+variables      follows UEFI variables that a domain writes outside that directory
 watch          detects cheaply that the domains may have changed
 """

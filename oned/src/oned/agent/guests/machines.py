@@ -18,7 +18,7 @@ from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.devices import DEVICES
 from oned.agent.facets.pci import PCI
 from oned.agent.facets.uefi import UEFI
-from oned.agent.guests import context, halts, tpm
+from oned.agent.guests import context, halts, tpm, variables
 from oned.agent.guests.watch import DomainWatch
 from oned.agent.protocol import (
     CHECKPOINT,
@@ -92,6 +92,7 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
         await disks.delete(attempt, checkpoint)
     await vm_files.provide(attempt, machine)
     await tpm.provide_state(attempt, work)
+    await variables.take_over(attempt, machine)
     xml = await system.facet(UEFI).for_libvirt(work["xml"])
     await vm_files.provide_uefi_variables(attempt, xml, work.get("uefi_variables"))
     await network.before(attempt, nics)

@@ -1,32 +1,37 @@
-"""Finds UEFI firmware in QEMU's descriptors, as libvirt does."""
+"""Finds UEFI firmware in QEMU's descriptors, as libvirt does, and copies its variables."""
 
 from __future__ import annotations
 
 import json
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
-from glob import glob
+from glob import escape, glob
 from typing import NamedTuple
+from uuid import uuid4
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
-from oned.agent.facets.uefi import Uefi
+from oned.agent.facets.uefi import Stray, Uefi
 from oned.agent.findings import setup
-from oned.agent.linux import libvirt
+from oned.agent.linux import files, libvirt
+from oned.agent.protocol.adoption import LIBVIRT_VARIABLES, VARIABLES_SUFFIX
 
 _DESCRIPTORS = ("usr/share/qemu/firmware", "etc/qemu/firmware")
 _MALFORMED = (OSError, ValueError, LookupError, TypeError, AttributeError)
 _UNDESCRIBED = re.compile(r"(/usr/share/\w+/\w+VMF\d*)_CODE(?:\.secboot)?\.fd")
 """The loaders whose template libvirt knows without a descriptor."""
+_TEMPLATES = "/usr/share/*VMF/*_VARS*"
 _DECISIVE = ("name", "memory", "os", "features", "pm")
 """The elements of a domain on which the choice of firmware depends."""
 _FAMILIES = {"pc": "pc-i440fx-", "q35": "pc-q35-", "virt": "virt-"}
 """How the names of their machine types begin."""
 _FEATURES_LIBVIRT = (7, 2)
 """Older versions reject or skip ``<firmware>``, and then prefer a firmware with Secure Boot."""
+_VARIABLES_BYTES_MAX = 64 * 2**20
+"""The size of those of aarch64, which are the largest."""
 _KEYS = "os/firmware/feature[@name='enrolled-keys'][@enabled='yes']"
 
 
@@ -67,6 +72,88 @@ class _Uefi:
             return template_of(await _chosen_loader(domain), has_keys=keys is not None)
         except Failed:  # The start fails too, and says why.
             return ""
+
+    async def strays(self, notes: str) -> dict[str, Stray]:
+        """Return the visible variables in libvirt's folder and in ``notes``, by domain name."""
+        return await files.in_thread(_strays, notes)
+
+    async def update(self, copy: str, source: str) -> None:
+        """Replace or create ``copy``, unless it is newer than ``source``, or that is blank."""
+        content, modified_ns = await files.in_thread(_read_dated, source)
+        if await files.exists(copy) and await files.in_thread(_retire_blank, source, content):
+            return
+        await files.in_thread(_update, copy, content, modified_ns)
+
+    async def newest(self, paths: Sequence[str]) -> str:
+        """Return the one of the files that was modified last, or "" if none exists."""
+        present = [path for path in paths if await files.exists(path)]
+        times = {path: await files.in_thread(os.path.getmtime, path) for path in present}
+        return max(present, key=times.__getitem__, default="")
+
+
+def _strays(notes: str) -> dict[str, Stray]:
+    """Return the strays by domain name."""
+    strays = {}
+    for path in glob(f"{LIBVIRT_VARIABLES}/one-*{VARIABLES_SUFFIX}"):
+        with suppress(OSError):
+            domain = os.path.basename(path).removesuffix(VARIABLES_SUFFIX)
+            strays[domain] = Stray(path, os.stat(path).st_mtime_ns)
+    for note in glob(f"{notes}/one-*[0-9]"):
+        with suppress(OSError), open(note) as file:
+            name, _, path = file.read().partition("\n")
+            strays[os.path.basename(note)] = Stray(path, os.stat(path).st_mtime_ns, name)
+    return strays
+
+
+def _read_dated(path: str) -> tuple[bytes, int]:
+    """Return a file's content, and the time of its last change before it was read."""
+    with open(path, "rb") as file:
+        modified_ns = os.fstat(file.fileno()).st_mtime_ns
+        content = file.read(_VARIABLES_BYTES_MAX + 1)
+    if not 0 < len(content) <= _VARIABLES_BYTES_MAX:
+        raise Failed(f"{path} is empty, or too large for UEFI variables")
+    return content, modified_ns
+
+
+def _retire_blank(path: str, content: bytes) -> bool:
+    """Return True if ``content`` of ``path`` is a firmware's template, and then backdate the file.
+
+    libvirt creates such a file for an arriving guest, and leaves it behind if the migration or
+    restore fails. Its early date keeps it harmless after an upgrade has changed the template.
+    """
+    templates = {firmware.template for firmware in described()}.union(glob(_TEMPLATES))
+    for template in templates:
+        with suppress(OSError), open(template, "rb") as file:
+            if file.read(len(content)) == content:  # libvirt may still be copying it.
+                break
+    else:
+        return False
+    with suppress(OSError):
+        os.utime(path, (0, 0))
+        if _read_dated(path)[0] != content:  # The guest has just arrived.
+            os.utime(path)
+    return True
+
+
+def _update(path: str, content: bytes, modified_ns: int) -> None:
+    """Replace or create a file with this content and time, unless it is newer or the same."""
+    with suppress(FileNotFoundError), open(path, "rb") as file:
+        if os.fstat(file.fileno()).st_mtime_ns > modified_ns or file.read() == content:
+            return
+    for unfinished in glob(f"{escape(path)}.part-stray-*"):
+        os.remove(unfinished)
+    temporary = f"{path}.part-stray-{uuid4().hex}"  # Another host may be at work too.
+    with open(os.open(temporary, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+        file.write(content)
+        file.flush()
+        os.utime(file.fileno(), ns=(modified_ns, modified_ns))
+        os.fsync(file.fileno())
+    os.replace(temporary, path)
+    directory = os.open(os.path.dirname(path), os.O_RDONLY)
+    try:
+        os.fsync(directory)
+    finally:
+        os.close(directory)
 
 
 def facet() -> Uefi:

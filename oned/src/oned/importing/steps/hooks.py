@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 from functools import cache
 
@@ -19,6 +20,9 @@ from oned.resources.hooks.model import Hook
 from oned.resources.hooks.queue import Job
 from oned.resources.zone.activation import failure_hook
 
+_AUTOSTART = re.compile(r"""(^|[\s"']|/hooks/)autostart/(host|vm)($|[\s"'])""")
+"""The commands of OpenNebula's two hooks that start VMs after their host has rebooted."""
+
 
 def convert(space: Workspace) -> None:
     """Validate and store all hooks, with their execution logs."""
@@ -26,13 +30,17 @@ def convert(space: Workspace) -> None:
     def hook(hook: Hook, _element: Element) -> None:
         """Check a hook, and store it with its readable log records.
 
-        OpenNebula's hook for failed hosts is made read-only, so that it never runs.
+        OpenNebula's hooks for failed hosts and for autostart are made read-only, and so never run.
         """
         if options := failure_hook.recognize(hook):
             for concern in failure_hook.describe(options):
                 space.note(hook, concern.problem, concern.action)
             hook.make_read_only("HA_POLICY and fencing replace it.")
             hook.lock = None  # It must remain possible to delete it.
+        elif _AUTOSTART.search(hook.template.get("COMMAND")):
+            space.note(hook, "It is turned off, because AUTOSTART is built in", NO_ACTION)
+            hook.make_read_only("AUTOSTART is built in.")
+            hook.lock = None
         else:
             _check(space, hook, methods())
         space.store(hook)

@@ -20,8 +20,10 @@ from oned.importing.steps.vm_uses import Uses, VmRows
 from oned.importing.workspace import WAIT, Part, Workspace
 from oned.model.calls.draft import Draft
 from oned.model.vm_states import ACTIVE, State
+from oned.resources.clusters import Cluster
+from oned.resources.hosts.model import Host
 from oned.resources.images import Image
-from oned.resources.vms.adoption import imported
+from oned.resources.vms.adoption import imported, imported_hardware
 from oned.resources.vms.backups import settings as backup_settings
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.machine import firmware, hardware
@@ -36,6 +38,9 @@ _STATES = {each.value: each for each in State}
 _LIBVIRT = ".".join(map(str, tpm_setup.LIBVIRT_MIN))
 _TPM_PROBLEM = f"Its swtpm needs libvirt {_LIBVIRT}, and rules where AppArmor confines it"
 _TPM_ACTION = f"On Ubuntu, the TPM does not start without them. {tpm_setup.ALLOW}"
+_RAW_TPM_PROBLEM = "Its TPM is in RAW, so its state is neither in its directory nor in its backups"
+_RAW_TPM_ACTION = "Before its next boot here, replace that XML with the attribute TPM."
+_LIVE_TPM_PROBLEM = "A guest that runs with a TPM, or is suspended, prevents the activation"
 _SPICE_PROBLEM = "Its next boot has sound and USB redirection only if SPICE_OPTIONS is set"
 _CHANGE = (
     "In OpenNebula, detach the device that has it, or change it with 'onevm updateconf'. If that"
@@ -132,8 +137,7 @@ class VmConverter:
             space.unsupported(vm, problem, action)
         if vm.record and hardware.section(vm, "GRAPHICS").get("TYPE") == "SPICE":
             space.note(vm, _SPICE_PROBLEM, "Copy it from vmm_exec_kvm.conf to the zone's template.")
-        if firmware.tpm_model(vm):
-            space.note(vm, _TPM_PROBLEM, _TPM_ACTION)
+        _check_tpm(space, vm)
         for problem in () if vm.read_only else backup_settings.fall_back(vm):
             space.note(vm, problem, "Check that its backup datastore has room for full backups.")
         return originals
@@ -166,6 +170,30 @@ def _read(body: str) -> Vm:
         vm.spec = parts.spec
         vm.template = parts.template
     return vm
+
+
+def _check_tpm(space: Workspace, vm: Vm) -> None:
+    """Report what a VM's TPM needs, also if it comes from RAW XML, its host or its cluster."""
+    if firmware.tpm_model(vm):
+        space.note(vm, _TPM_PROBLEM, _TPM_ACTION)
+        return
+    if imported_hardware.has_raw_tpm(vm):
+        space.note(vm, _RAW_TPM_PROBLEM, _RAW_TPM_ACTION)
+    elif _inherits_tpm(space, vm):
+        space.note(vm, _TPM_PROBLEM, _TPM_ACTION)
+    else:
+        return
+    if imported.has_memory(vm):  # Only its domain can tell, so the activation decides.
+        space.note(vm, _LIVE_TPM_PROBLEM, "Power it off before the move.")
+
+
+def _inherits_tpm(space: Workspace, vm: Vm) -> bool:
+    """Return True if the VM's last host or cluster gives a TPM to VMs that name none."""
+    if not vm.record or "TPM" in vm.spec:
+        return False
+    holders = space.held(Host).get(vm.record.hid), space.held(Cluster).get(vm.record.cid)
+    tpms = (holder.template.vector("TPM") for holder in holders if holder)
+    return any(tpm.get("MODEL") for tpm in tpms if tpm)
 
 
 def _check_state(space: Workspace, vm: Vm) -> None:

@@ -114,16 +114,21 @@ def _declared(name: str, vector: Mapping[str, str]) -> list[str]:
 def _requested(name: str, vector: Mapping[str, str], faults: list[Fault]) -> Mapping[str, str]:
     """Return a vector without the link settings of a connected NIC, such as VLAN_ID.
 
-    Those are validated as a network's are, and their faults are appended to ``faults``.
+    Those are validated as a network's are, and their faults are appended to ``faults``. So is the
+    FILTER of NIC_DEFAULT, which the VM's NICs inherit.
     """
-    if name not in NICS or "AR_ID" not in vector:
+    if name == "NIC_DEFAULT":
+        kept = {"FILTER"}
+    elif name in NICS and "AR_ID" in vector:
+        kept = set(_LINK.fields)
+    else:
         return vector
     faults.extend(
         _weighed(name, key, fault)
-        for key in sorted(_LINK.fields.keys() & vector.keys())
+        for key in sorted(kept.intersection(vector))
         if (fault := _link_fault(name, key, vector[key]))
     )
-    return {key: text for key, text in vector.items() if key not in _LINK.fields or not text}
+    return {key: text for key, text in vector.items() if key not in kept or not text}
 
 
 @lru_cache(maxsize=4096)

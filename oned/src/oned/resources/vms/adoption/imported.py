@@ -49,7 +49,7 @@ def is_deployed(vm: Vm) -> bool:
     return state.is_on_host or state in stored_files.STORED or stored_files.is_stored(vm)
 
 
-def _has_memory(vm: Vm) -> bool:
+def has_memory(vm: Vm) -> bool:
     """Return True if the VM's guest runs, or will continue from saved memory."""
     return vm.lifecycle_state in _WITH_MEMORY or stored_files.has_memory(vm)
 
@@ -109,7 +109,7 @@ def obstacles(vm: Vm, view: View | None = None) -> Iterator[tuple[str, str]]:
 
     Without a ``view``, its disks are not compared with their datastores.
     """
-    if firmware.tpm_model(vm) and _has_memory(vm):
+    if firmware.tpm_model(vm) and has_memory(vm):
         yield "It has a TPM, whose state only libvirt has while it runs", "Power it off."
     nics = [it for it in vm.spec.vectors("NIC") if "NETWORK_ID" in it]
     for name, vectors in (("DISK", vm.spec.vectors("DISK")), ("NIC", nics)):
@@ -214,5 +214,5 @@ def apply(draft: Draft, vm: Vm, found: Findings) -> None:
     imported_hardware.keep(vm, definition, keeps_cpu=not has_evc)
     if (former := imported_hardware.parse(definition)) is not None:
         imported_devices.keep(draft, vm, former)
-        if _has_memory(vm):
+        if has_memory(vm):
             booted.record(draft.call, vm, Booted.parse(definition))

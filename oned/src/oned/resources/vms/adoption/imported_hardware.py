@@ -6,14 +6,15 @@ to libvirt. So the only record is the domain's XML on the host.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import suppress
-from posixpath import basename
 from uuid import UUID
 
 from lxml import etree
 from lxml.etree import _Element as Node
 
+from oned.agent.protocol.adoption import former_variables
 from oned.model.common import checks
 from oned.resources.settings.vm_settings import fields
 from oned.resources.settings.vm_settings.defaults import PINNED
@@ -40,6 +41,9 @@ _COUNTS = {
 }
 _POLICIES = {"require": "", "force": "", "disable": "-", "forbid": "-"}
 _NUMBER_MAX = 99
+_TPM = "devices/tpm[backend/@type='emulator']"
+_RAW_TPM = re.compile(r"""<backend\s[^>]*\btype\s*=\s*["']emulator""")
+_SECURE_BOOT = "os/loader[@secure='yes'] | os/firmware/feature[@name='secure-boot'][@enabled='yes']"
 
 
 def parse(definition: str) -> Node | None:
@@ -53,14 +57,16 @@ def parse(definition: str) -> Node | None:
 def keep(vm: Vm, definition: str, *, keeps_cpu: bool = True) -> None:
     """Copy the hardware in the domain XML ``definition`` into ``vm.spec``.
 
-    That covers the UUID, machine, firmware, features, NIC models and bus addresses, and with
-    ``keeps_cpu`` the CPU model. Malformed XML changes nothing.
+    That covers the UUID, machine, firmware, TPM, features, NIC models and bus addresses, and
+    with ``keeps_cpu`` the CPU model. Malformed XML changes nothing.
     """
     if (domain := parse(definition)) is None:
         return
     with suppress(ValueError):
         hardware.set_item(vm, "OS", "UUID", str(UUID(domain.findtext("uuid", ""))))
     defaults = _defaults(domain)
+    if (tpm := _value(domain, f"{_TPM}/@model")) and not has_raw_tpm(vm):
+        defaults["TPM"] = {"MODEL": tpm}
     hardware.store_defaults(
         vm,
         {section: fields.valid_items(PINNED[section], defaults[section]) for section in defaults},
@@ -71,9 +77,29 @@ def keep(vm: Vm, definition: str, *, keeps_cpu: bool = True) -> None:
         if (node := _interface(domain, nic.get("MAC", ""))) is not None and "MODEL" not in nic:
             model = fields.NIC["MODEL"].read(_value(node, "model/@type") or "rtl8139", "virtio")
             records.edit(vm, "NIC", int(nic["NIC_ID"]), MODEL="" if model == "virtio" else model)
-    if (variables := basename(domain.findtext("os/nvram", ""))).endswith(firmware.FORMER_SUFFIX):
+    if variables := former_variables(domain)[1]:
         firmware.keep_variables(vm, variables)
     _keep_addresses(vm, domain)
+
+
+def has_raw_tpm(vm: Vm) -> bool:
+    """Return True if the VM's own RAW XML has an emulated TPM, which libvirt keeps running."""
+    return bool(_RAW_TPM.search(hardware.section(vm, "RAW").get("DATA", "")))
+
+
+def loss(vm: Vm, definition: str) -> str:
+    """Return why the next boot could not have the firmware of the domain's XML, or ""."""
+    domain = parse(definition)
+    if domain is None or not former_variables(domain)[1] or hardware.firmware(vm) != "BIOS":
+        return ""
+    loader = _defaults(domain)["OS"].get("FIRMWARE", "")
+    is_raw = "<loader" in hardware.section(vm, "RAW").get("DATA", "")
+    if is_raw or (loader and fields.valid_items(PINNED["OS"], {"FIRMWARE": loader})):
+        return ""
+    return (
+        f"Its UEFI firmware {loader} cannot be kept. Shut the guest down, install the firmware as"
+        " /usr/share/OVMF/OVMF_CODE*.fd, and name that in its directory's last deployment file"
+    )
 
 
 def _defaults(domain: Node) -> dict[str, dict[str, str]]:
@@ -86,11 +112,15 @@ def _defaults(domain: Node) -> dict[str, dict[str, str]]:
     is_sata = domain.xpath(
         "devices/disk[@device='disk']/target[@bus='sata'][starts-with(@dev,'sd')]"
     )
+    loader = domain.findtext("os/loader", "").strip()
+    # Once libvirt up to 9.1 has chosen a firmware, only its name tells.
+    is_secure = domain.xpath(_SECURE_BOOT) or loader.endswith(hardware.SECURE_LOADERS)
     system = {
         "ARCH": _value(domain, "os/type/@arch"),
         "MACHINE": family,
         "SD_DISK_BUS": "sata" if is_sata else "",
-        "FIRMWARE": "UEFI" if _value(domain, "os/@firmware") else domain.findtext("os/loader", ""),
+        "FIRMWARE": "UEFI" if _value(domain, "os/@firmware") == "efi" else loader,
+        "FIRMWARE_SECURE": "YES" if is_secure else "",
     }
     features = {
         key: BOOLEAN.format(domain.find(path) is not None) for key, path in _SWITCHES.items()

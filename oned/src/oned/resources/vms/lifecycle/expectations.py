@@ -32,7 +32,8 @@ def added(call: Call, vm: Vm, work: Work) -> Work:
     }
     snapshots = (snapshot.get("HYPERVISOR_ID", "") for snapshot in vm.spec.vectors("SNAPSHOT"))
     files = [*firmware.state_files(vm), *map(description_file, snapshots)]
-    if "TPM" in vm.spec and TPM_STATE not in files:  # left by a TPM that was removed
+    # It may be left by a TPM that was removed, or that OpenNebula took from RAW.
+    if ("TPM" in vm.spec or hardware.is_imported(vm)) and TPM_STATE not in files:
         files.append(TPM_STATE)
     if context := hardware.section(vm, "CONTEXT"):
         files.append(disks.file_name(context))

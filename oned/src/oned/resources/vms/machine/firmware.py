@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from posixpath import basename
 
+from oned.agent.protocol.adoption import VARIABLES_SUFFIX
 from oned.agent.protocol.devices import TPM_STATE
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 
-FORMER_SUFFIX = "_VARS.fd"
+FORMER_SUFFIX = VARIABLES_SUFFIX
 
 
 def tpm_model(vm: Vm) -> str:

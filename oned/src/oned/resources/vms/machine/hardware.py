@@ -71,6 +71,9 @@ BOOTED_CPU = "BOOTED_CPU"
 BOOTED_HOST_CPU = "BOOTED_HOST_CPU"
 """The item of OS with what the guest has seen of a physical CPU: see ``processors``."""
 
+SECURE_LOADERS = (".secboot.fd", ".ms.fd", ".snakeoil.fd")
+"""How the names of firmware with Secure Boot end."""
+
 _NEW = "2"
 _IMPORTED = "imported"
 _UEFI_ON_Q35 = "3"
@@ -305,7 +308,7 @@ def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
     if loader != "UEFI" and not loader.startswith("/"):  # level 3 stores any spelling of BIOS
         return _Platform(arm, machine=machine or ("virt" if arm else ""))
     is_secure = checks.is_yes(system, "FIRMWARE_SECURE")
-    smm = not arm and (is_secure or loader.endswith((".secboot.fd", ".ms.fd", ".snakeoil.fd")))
+    smm = not arm and (is_secure or loader.endswith(SECURE_LOADERS))
     is_express = smm or own.get(_VERSION) == _UEFI_ON_Q35
     machine = machine or ("virt" if arm else "q35" if is_express else "")
     return _Platform(arm, loader, is_secure, smm, machine)

@@ -20,7 +20,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
-from oned.resources.vms.adoption import imported, imported_disks
+from oned.resources.vms.adoption import imported, imported_disks, imported_hardware
 from oned.resources.vms.lifecycle import (
     COMMIT,
     FAIL,
@@ -109,14 +109,21 @@ class Adopt(Operation):
             ]
             if checkpoint := _checkpoint_volume(run):
                 order["checkpoint"] = checkpoint
+        last_host = vm.current_history.hostname
+        if run.is_stored and last_host != home.hostname and run.call.has(Level.MAINTENANCE):
+            order["last_host"] = last_host
         return order
 
     @take_over.result
     def taken_over(self, run: Run, result: Result) -> Next:
-        """Copy the host's findings into the VM and commit, or fail if the order has failed."""
+        """Copy the host's findings into the VM and commit, or fail if any is unusable."""
         if result["outcome"] != "done":
             return FAIL
-        imported.apply(run.draft, run.vm, cast("Findings", result["details"]))
+        findings = cast("Findings", result["details"])
+        if loss := imported_hardware.loss(run.vm, "".join(findings["definition"])):
+            run.error(_REFUSED + loss)
+            return FAIL
+        imported.apply(run.draft, run.vm, findings)
         return COMMIT
 
     def commit(self, run: Run) -> State:

@@ -9,6 +9,7 @@ the hosts and the old *front-ends*, the machines that ran OpenNebula. Then each 
 - ``survey`` checks that the old daemon is stopped, and that the hosts match the database
 - ``vm_files``, ``old_volumes`` and ``tpms`` check disk files, volumes and TPMs for the survey
 - ``domains`` rehearses each adoption with the VM's domain, and ``filters`` tries the firewall rules
+- ``firmware_files`` looks for the UEFI variables and TPM states that an adoption would copy
 - ``old_settings``, ``old_probes`` and ``failure_hook`` check OpenNebula's settings, monitoring
   scripts and hook for failed hosts, also for the import's dry run
 - ``batches`` starts the adoption of the images and VMs

@@ -2,7 +2,8 @@
 
 The survey's first script prints the *definitions*: the domains that OpenNebula has started. The
 adoption's own code then judges each one, and derives the domain of the VM's next boot. A second
-script gives these *trials* to the libvirt of their hosts. Nothing is stored or started.
+script gives these *trials* to the libvirt of their hosts, and looks at the UEFI variables and TPM
+states that the adoption would copy. Nothing is stored or started.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from oned.agent.protocol import adoption, capabilities
+from oned.agent.protocol import CHECKPOINT, adoption, capabilities
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
@@ -31,7 +32,7 @@ from oned.resources.vms.lifecycle import work
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files, volumes
-from oned.resources.zone.activation import vm_files
+from oned.resources.zone.activation import firmware_files, vm_files
 from oned.template import warnings
 
 TRIALS_MAX = 100
@@ -58,12 +59,17 @@ for vm in vms:
     except (IndexError, OSError):
         continue
     xml = xml[max(xml.find(b"<domain"), 0):].partition(b"\0")[0]
-    print("definition", vm, int(vm in live), base64.b64encode(zlib.compress(xml)).decode())
+    folder = os.fsencode(base + "/" + vm + "/")
+    found = [it for files in (b"*", b"tpm/*") for it in glob.glob(glob.escape(folder) + files)]
+    names = b"\0".join(it[len(folder):] for it in found)
+    packed = (base64.b64encode(zlib.compress(it)).decode() for it in (xml, names))
+    print("definition", vm, int(vm in live), *packed)
 """
 SCRIPT = f'definitions() {{ python3 -c {quote(_PRINTER)} "$domains" "$@" </dev/null; }}\n'
 """Prints the definitions of VMs, given their datastore's directory and their IDs.
 
 As in the adoption, each comes from the running domain, else its checkpoint, else its last boot.
+The names of the files in the VM's directory follow it.
 """
 
 _TRY = """\
@@ -85,12 +91,18 @@ class _Trial(NamedTuple):
 
 @dataclass
 class Rehearsal:
-    """The outcome for all VMs. ``trials`` has the IDs of the VMs, by host name and domain."""
+    """The outcome for all VMs.
+
+    ``trials`` has the IDs of the VMs, by host name and domain. ``sources`` are by host name too.
+    """
 
     problems: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     trials: defaultdict[str, dict[_Trial, list[int]]] = field(
         default_factory=lambda: defaultdict(dict)
+    )
+    sources: defaultdict[str, list[firmware_files.Source]] = field(
+        default_factory=lambda: defaultdict(list)
     )
 
 
@@ -100,13 +112,14 @@ def rehearse(call: Call, lines: Iterable[str]) -> Steps[Rehearsal]:
     ``lines`` are what ``SCRIPT`` has printed after the keyword definition.
     """
     rehearsal = Rehearsal()
-    matches = filter(None, (re.fullmatch(r"(\d{1,9}) ([01]) (\S+)", it) for it in lines))
+    matches = filter(None, (re.fullmatch(r"(\d{1,9}) ([01]) (\S+) ?(\S*)", it) for it in lines))
     for oid, match in sorted({int(match[1]): match for match in matches}.items()):
         vm = Vm.load(call.reader, oid)
         # Other checks name the obstacles in a VM's attributes.
         if vm and vm.record and not vm.read_only and not any(imported.obstacles(vm, call.view)):
+            xml, names = _decoded(match[3]), _decoded(match[4]).split("\0")
             try:
-                _adopt(call, vm, _decoded(match[3]), rehearsal, is_running=match[2] == "1")
+                _adopt(call, vm, xml, names, rehearsal, is_running=match[2] == "1")
             except Failure as failure:
                 rehearsal.notes.append(f"The domain of VM {oid} was not tried: {failure.text}")
         yield _COST
@@ -146,15 +159,20 @@ def refusals(
 
 
 def _decoded(text: str) -> str:
-    """Return the XML that ``SCRIPT`` has compressed and encoded, or "" if the text is damaged."""
+    """Return what ``SCRIPT`` has compressed and encoded, or "" if the text is damaged."""
     try:
         return zlib.decompressobj().decompress(b64decode(text), _BYTES_MAX).decode(errors="replace")
     except (ValueError, zlib.error):
         return ""
 
 
-def _adopt(call: Call, vm: Vm, xml: str, rehearsal: Rehearsal, *, is_running: bool) -> None:
-    """Apply the adoption to ``vm`` in a draft that is dropped, and add to ``rehearsal``."""
+def _adopt(
+    call: Call, vm: Vm, xml: str, names: Sequence[str], rehearsal: Rehearsal, *, is_running: bool
+) -> None:
+    """Apply the adoption to ``vm`` in a draft that is dropped, and add to ``rehearsal``.
+
+    ``names`` are the files in its directory.
+    """
     if (former := imported_hardware.parse(xml)) is None or not hardware.is_legacy(vm):
         return
     is_defined = is_running or vm.lifecycle_state is State.SUSPENDED or stored_files.has_memory(vm)
@@ -165,9 +183,17 @@ def _adopt(call: Call, vm: Vm, xml: str, rehearsal: Rehearsal, *, is_running: bo
         for disk in volumes.files(vm.spec.vectors("DISK"))
         if is_defined or not disk.get("DRIVER")
     }
-    if obstacle := adoption.obstacle(former, work.machine(call, vm), files, is_running=is_running):
+    machine = work.machine(call, vm)
+    if obstacle := (
+        adoption.obstacle(
+            former, machine, files, is_running=is_running, is_saved=CHECKPOINT in names
+        )
+        or imported_hardware.loss(vm, xml)
+    ):
         rehearsal.problems.append(f"VM {vm.oid}: {obstacle}. {vm_files.escape(vm)}")
         return
+    for source in firmware_files.sources(vm, machine, former, names):
+        rehearsal.sources[vm.current_history.hostname].append(source)
     vm.template.remove(warnings.ATTRIBUTE)
     of_call = call.warnings
     imported.apply(draft, vm, adoption.Findings(definition=[xml], thin=[], reserved={}))

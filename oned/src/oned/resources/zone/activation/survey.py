@@ -41,6 +41,7 @@ from oned.resources.zone.activation import (
     domains,
     failure_hook,
     filters,
+    firmware_files,
     old_probes,
     old_settings,
     old_volumes,
@@ -378,21 +379,32 @@ class _Survey:
             self.problem(text)
 
     def rehearse(self) -> None:
-        """Rehearse the adoptions, and have the hosts try the domains of the VMs' next boots."""
+        """Rehearse the adoptions, and have the hosts try the VMs' next domains and their files."""
         work = partial(domains.rehearse, lines=self._reported("definition"))
         rehearsal = self._call.sliced("domains", work)
         self.verdict.problems += map(xml.printable, rehearsal.problems)
         self.verdict.notes += map(xml.printable, rehearsal.notes)
-        trials = {name: rehearsal.trials[name] for name in self._lines if name in rehearsal.trials}
-        scripts = {name: domains.script(trials[name]) + _END for name in trials}
+        trials, sources = rehearsal.trials, rehearsal.sources
+        scripts = {
+            name: domains.script(trials[name]) + firmware_files.script(sources[name]) + _END
+            for name in self._lines
+            if name in trials or name in sources
+        }
         outputs, errors = _ask(self._call, scripts, {})
         for name, reason in errors.items():
             self.verdict.notes.append(xml.printable(f"{name} has not tried its domains. {reason}"))
+        findings = list[tuple[str, bool]]()
         for name, output in outputs.items():
             lines = re.findall(r"^refusal (.*)", output, re.MULTILINE)
-            for text, is_certain in domains.refusals(name, trials[name], lines):
-                found = self.verdict.problems if is_certain else self.verdict.notes
-                found.append(xml.printable(text))
+            findings += domains.refusals(name, trials[name], lines)
+        for name in sorted(sources):
+            lines = re.findall(r"^source (.*)", outputs.get(name, ""), re.MULTILINE)
+            is_asked = name in self._lines
+            findings += firmware_files.findings(name, sources[name], lines if is_asked else None)
+        for text, is_certain in findings:
+            (self.verdict.problems if is_certain else self.verdict.notes).append(
+                xml.printable(text)
+            )
 
     def _check_tpms(self) -> None:
         """Add a problem for each host that cannot run the TPMs of its VMs."""
