@@ -115,3 +115,8 @@
   introduced: "0.6"
   names: [forecasts.group_of, forecasts.zone_version, forms.flushes.obstacles]
   instead: Outlook.group, Forecasts.version and one.host.maintenance
+
+- package: oned.cli.server.onedb
+  introduced: "0.6"
+  names: [first_server.has_peers]
+  instead: nothing, as a sealed backup always makes a first server

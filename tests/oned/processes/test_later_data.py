@@ -13,6 +13,8 @@ from tests.oned.processes.machines import Machine, until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 
+LATER = "<NAME>latecomer</NAME><KIND>later</KIND>"
+
 
 def call(machine: Machine, method: str, *arguments: object):
     with xmlrpc.client.ServerProxy(machine.endpoint) as proxy:
@@ -40,13 +42,14 @@ def test_each_way_to_restore_reads_the_later_data(tmp_path):
         until(lambda: is_archived(lost), "the VM is archived")
     for history in list(lost.archive.iterdir()):
         shutil.move(history, empty.archive)
-    assert "latecomer" in empty.run("onedb", "restore", backup, "--first-server")
+    assert "is newer" in empty.run("onedb", "restore", backup, "--first-server", "--force")
+    with empty.serving():
+        assert LATER in call(empty, "zone.differences", 0)
 
     lost.run("onedb", "restore", backup, "--force")  # A plain copy stores no differences.
     (lost.var / "one.db.replaced-damaged").write_text("no database")
     report = lost.run("onedb", "restore", backup, "--force", "--first-server", "--dry-run")
-    assert "latecomer" in report
     assert "replaced-damaged cannot be searched" in report
     assert report.count("cannot be searched") == 1
     with lost.serving():
-        assert "<NAME>latecomer</NAME><KIND>later</KIND>" in call(lost, "zone.differences", 0)
+        assert LATER in call(lost, "zone.differences", 0)

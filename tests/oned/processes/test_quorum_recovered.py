@@ -137,10 +137,9 @@ def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
         assert (code, preview.count("does not answer"), "--confirm" in preview) == (0, 3, True)
 
         code, text = recover(best, "--confirm")
-        assert (code, text.count("onezone server-add")) == (0, 4)
-        other = course.inside.servers[behind["name"]]
-        assert f"--rpc {other.endpoint} --peer {other.peer_endpoint}\n" in text
-        assert recover(best, "--confirm")[1].startswith("Nothing to recover")
+        assert (code, text.count("Next,")) == (0, 1)
+        assert f"{behind['name']} at {behind['endpoint']}: answers" in text
+        assert "Nothing to recover" in recover(best, "--confirm")[1]
         course.inside.start(best["name"])
         course.inside.save()
         until(lambda: zone.leader()["name"] == best["name"], "the survivor leads")

@@ -24,14 +24,11 @@ import msgspec
 from oned import textfiles
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
-from oned.model import standby
-from oned.model.audit import histories as audit
-from oned.model.federation import membership
 from oned.model.tables.entry import Change
 from oned.net import pki
 from oned.net.endpoint import located
 from oned.raft.types import Configuration, Member, ServerId
-from oned.resources.zone.restores import copies, federated
+from oned.resources.zone.restores import copies
 from oned.server import restoring
 from oned.server.moves.displacement import is_copied_pod
 from oned.server.restoring import Outcome, Rollback
@@ -220,8 +217,9 @@ def rebuild(
     oneadmin: tuple[str, str] | None = None,
     also: Change = Change(),  # noqa: B008  # immutable
     inactive: bool = False,
+    kept: Configuration = Configuration(),  # noqa: B008  # immutable
 ) -> None:
-    """Turn the content of ``store`` into a zone whose only member is this server.
+    """Turn the content of ``store`` into a zone whose only voter is this server.
 
     The whole log is applied first, including entries not known to be committed, because the longest
     log of any majority has every acknowledged entry. The zone is marked as a copy: it does not act
@@ -235,9 +233,11 @@ def rebuild(
         oneadmin: the administrator's name and new password; unchanged if None.
         also: a further change, applied in the same transaction.
         inactive: the zone stays inactive even if its original is gone.
+        kept: the members to keep, including this server. The others become learners, so the leader
+            replaces their databases. They are the original, so only the hosts are asked for it.
     """
     store.apply_all()
-    also += Change(copies.marked(store, inactive=inactive))
+    also += Change(copies.marked(store, inactive=inactive, asks_servers=not kept.members))
     now = int(time.time())
     if config.federation.solo:
         store.force_bootstrap(
@@ -253,9 +253,12 @@ def rebuild(
     members = store.configurations()[-1][1]
     registered = members.get(known)
     environment = located(environment, config, registered.endpoint if registered else "")
-    server = member(store, environment, known if wanted == "AUTO" else ServerId(wanted))
+    server = kept.named(environment.server_name) or member(
+        store, environment, known if wanted == "AUTO" else ServerId(wanted)
+    )
+    learners = [replace(other, voter=False, disk="") for other in kept.members if other != server]
     # Use a new disk ID, because the logs of the excluded servers list the old one as a voter.
-    server = replace(server, disk=str(uuid.uuid4()))
+    server = replace(server, disk=str(uuid.uuid4()), voter=True)
     zone_uuid = pki.identity(certificate).zone_uuid
     # With the endpoint in the backup, FireEdge beside a copy would call the original zone.
     is_copy = zone_uuid != store.state.zone_uuid or is_copied_pod(members, environment)
@@ -265,10 +268,12 @@ def rebuild(
         endpoint = server.endpoint
     store.force_bootstrap(
         also
-        + forced_bootstrap_change(store, server, now=now, oneadmin=oneadmin, endpoint=endpoint),
+        + forced_bootstrap_change(
+            store, server, now=now, oneadmin=oneadmin, endpoint=endpoint, learners=learners
+        ),
         zone_uuid=zone_uuid,
         server_id=server.server_id,
-        configuration=Configuration((server,)),
+        configuration=Configuration(tuple(learners)).with_member(server),
     )
 
 
@@ -317,21 +322,12 @@ def _begin_with_own(
             f"there is no zone in {database} to begin with: name another server, or a backup"
         )
     oneadmin = read_credentials(environment.auth_file)
-    store = Store(database)
-    try:
-        store.apply_all()
-        outcome = Outcome()
-        also = Change()
-        if standby.read(store) is None:  # A standby catches up from its archive instead.
-            outcome.federation = federated.notes(membership.read(store), membership.ALONE)
-            also = restoring.take_precautions(store, config, outcome)
-            also += Change(audit.begin(store, "lost quorum", int(time.time())))
+
+    def lead(store: Store, also: Change) -> None:
         inactive = request.inactive or is_copied_pod(store.configurations()[-1][1], environment)
         rebuild(store, config, environment, oneadmin=oneadmin, also=also, inactive=inactive)
-        store.sync()
-    finally:
-        store.close()
-    return outcome
+
+    return restoring.rebuild_in_place(database, lead, config)
 
 
 def _begin_with_backup(

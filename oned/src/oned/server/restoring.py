@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from pathlib import Path
@@ -196,6 +196,48 @@ def restore(
     return outcome
 
 
+def rehearse(
+    source: Source,
+    *,
+    config: Config = Config(),  # noqa: B008  # immutable
+    former: Path | None = None,
+    environment: Environment | None = None,
+    rollback: Rollback = Rollback.NO,
+) -> Outcome:
+    """Restore ``source`` into a temporary database beside its snapshot, and return the outcome.
+
+    With ``former``, the server's database, this includes the precautions. See ``restore``.
+    """
+    database = source.snapshot.parent / "rehearsal" / "one.db"
+    return restore(
+        source,
+        database,
+        rebuild=(lambda _store, _also: None) if former else None,
+        config=config,
+        former=former or database,
+        replace=False,
+        environment=environment,
+        rollback=rollback,
+    )
+
+
+def rebuild_in_place(
+    database: Path, rebuild: Rebuild, config: Config, keyring: Keyring | None = None
+) -> Outcome:
+    """Apply the whole log of a stopped server's ``database``, and call ``rebuild`` on it."""
+    with closing(Store(database)) as store:
+        store.apply_all()
+        outcome = Outcome(zone_id=membership.zone_id(store), index=store.state.applied)
+        also = Change()
+        if standby.read(store) is None:  # A standby catches up from its archive instead.
+            outcome.federation = federated.notes(membership.read(store), membership.ALONE)
+            also = take_precautions(store, config, outcome, keyring)
+            also += Change(audit.begin(store, "lost quorum", int(time.time())))
+        rebuild(store, also)
+        store.sync()
+    return outcome
+
+
 def _waits_for_rollback(objection: str, rollback: Rollback, outcome: Outcome) -> bool:
     """Return True if a rollback of the federation's accounts is requested and possible.
 
@@ -261,7 +303,9 @@ def _future(
     return search.future
 
 
-def take_precautions(store: Store, config: Config, outcome: Outcome) -> Change:
+def take_precautions(
+    store: Store, config: Config, outcome: Outcome, keyring: Keyring | None = None
+) -> Change:
     """Return the precautions, as an unapplied change, for a rebuild from a server's own database.
 
     They are based on replaced databases and the configured archive. ``outcome`` gets the findings
@@ -270,7 +314,7 @@ def take_precautions(store: Store, config: Config, outcome: Outcome) -> Change:
     search = later_data.Search(store, outcome.warnings)
     call = _call(store, config)
     search.read_databases(store.path)
-    search.read_configured_archive(config, store.path.parent)
+    search.read_configured_archive(config, store.path.parent, keyring)
     outcome.findings = precautions.take(Draft(call), search.future)
     return Change(call.changes)
 

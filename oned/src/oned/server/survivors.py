@@ -4,15 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from pathlib import Path
 from typing import NamedTuple
 
-from oned.errors import StorageError
-from oned.model.tables import zone_history
 from oned.raft.types import Member
-from oned.server import forced_bootstrap, original_probe
-from oned.storage import server_state, snapshot
-from oned.storage.inspection import Frozen, read_only
+from oned.server import original_probe
+from oned.storage.archive.catalog import Name
 
 
 class Server(NamedTuple):
@@ -30,50 +26,50 @@ class Server(NamedTuple):
     has_leader: bool = False
     last: tuple[int, int] | None = None
 
+    def __str__(self) -> str:
+        facts = ["this server"] if self.is_own else []
+        if not self.is_own:
+            answers = self.is_left or self.has_leader
+            facts.append("answers" if answers else "does not answer, or has lost its data")
+        if self.last:
+            facts.append(f"its log ends at term {self.last[0]}, index {self.last[1]}")
+        if self.has_leader:
+            facts.append("it has a leader")
+        return f"{self.member.name} at {self.member.endpoint}: {'; '.join(facts)}"
 
-async def find(database: Path) -> list[Server]:
-    """Ask each member in ``database`` whether it still has the zone's data; return the results.
 
-    The database may be in use, and is not changed.
+async def find(
+    members: Sequence[Member], history: Name, *, own_name: str, own_last: tuple[int, int] | None
+) -> list[Server]:
+    """Ask each member whether it still has data of ``history`` and a leader; return the results.
 
-    Raises:
-        StorageError: the database cannot be read, or has no zone.
+    This machine's server need not run: ``own_last`` is where its log ends, or None without data.
     """
-    if (own := forced_bootstrap.held(database)) is None:
-        raise StorageError(f"{database} has no zone: use another server, or restore a backup")
-    with read_only(database) as connection:
-        members = snapshot.position(connection, server_state.load(connection))[1].members
-        history = zone_history.read(Frozen(connection))
 
     async def ask(member: Member) -> Server:
-        """Ask one member whether it has the zone's data and a leader, and return the result.
-
-        This machine's own server counts as having the data even if it is not running.
-        """
         answer = await original_probe.ask(member.endpoint)
         server = Server(member)
-        theirs = (answer and answer["history"]) or ""
-        if answer and theirs and theirs.partition(".")[0] == history.partition(".")[0]:
-            server = Server(
-                member, False, theirs == history, answer["has_leader"], answer.get("last")
-            )
-        if member.server_id == own.server_id:
-            return server._replace(is_own=True, is_left=True, last=(own.term, own.index))
+        theirs = Name.of("", (answer and answer["history"]) or "")
+        if answer and theirs.origin and theirs.origin == history.origin:
+            is_left = theirs.rebuild == history.rebuild
+            server = Server(member, False, is_left, answer["has_leader"], answer.get("last"))
+        if member.name == own_name:
+            return server._replace(is_own=True, is_left=own_last is not None, last=own_last)
         return server
 
     return list(await asyncio.gather(*map(ask, members)))
 
 
-def objection(servers: Sequence[Server]) -> str:
-    """Return why a rebuild from this server would needlessly lose data, or an empty string."""
-    own = next((server for server in servers if server.is_own), None)
-    if own is None:
-        return "this server is not a member of the zone. Use another one"
+def objection(servers: Sequence[Server], last: tuple[int, int]) -> str:
+    """Return why a rebuild here would needlessly lose data, or an empty string.
+
+    ``last`` is the term and index of the last entry that the rebuild would have.
+    """
     if led := [server.member.name for server in servers if server.has_leader]:
         return f"{led[0]} has a leader, so the zone works"
     voters = [server for server in servers if server.member.voter]
     if 2 * sum(server.is_left for server in voters) > len(voters):
         return "a majority of the servers is left. Start them all, and check their connections"
-    left = (server for server in servers if server.is_left)
-    best = max(left, key=lambda server: (server.last or (0, 0), server.is_own))
-    return "" if best.is_own else f"{best.member.name} has a newer log. Run the command there"
+    logs = [(server.last or (0, 0), server.member.name) for server in servers if server.is_left]
+    best, name = max(logs, default=(last, ""))
+    return f"{name} has a newer log. Run the command there" if best > last else ""

@@ -6,7 +6,7 @@ writes to the database.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from oned.clock_and_rng import SYSTEM
@@ -204,9 +204,10 @@ def forced_bootstrap_change(
     now: int,
     oneadmin: tuple[str, str] | None = None,
     endpoint: str | None = None,
+    learners: Sequence[Member] = (),
     token: Callable[[int], str] = SYSTEM.token,
 ) -> Change:
-    """Return the change that makes ``server`` the zone's only member; None means a solo server.
+    """Return the change that makes ``server`` the zone's only voter; None means a solo server.
 
     The zone gets a new history ID, so that the excluded servers cannot rejoin with their data, and
     a new secret with which its servers prove their membership.
@@ -218,6 +219,7 @@ def forced_bootstrap_change(
         oneadmin: the administrator's name and new password. That user is also enabled, and set to
             the ``core`` driver. Unchanged if None.
         endpoint: the zone's new endpoint; unchanged if None.
+        learners: further members.
         token: generates secrets; see ``Sources``.
 
     Raises:
@@ -234,9 +236,9 @@ def forced_bootstrap_change(
         *recognition.renewed(recognition.read(reader), token(recognition.KEY_BYTES)),
         *rebuilds.noted(reader, endpoint),
     ]
-    if server is not None:
-        _register(zone, server)
-        statements.append(counters.raise_to(counters.ZONE_SERVER, server.server_id))
+    for member in (server, *learners) if server else ():
+        _register(zone, member)
+        statements.append(counters.raise_to(counters.ZONE_SERVER, member.server_id))
     if oneadmin is not None:
         statements.append(_with_password(reader, *oneadmin, token))
     return Change((zone.update(), *statements))

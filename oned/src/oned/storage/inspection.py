@@ -8,6 +8,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from oned.model.tables.entry import Row, Value
+from oned.storage import snapshot, tables
 from oned.storage.engine import Connection, DriverError, translated
 
 
@@ -52,4 +53,16 @@ def frozen(path: Path) -> Iterator[Frozen]:
     """Yield a reader of one consistent state, without blocking a server that uses the file."""
     with read_only(path) as connection:
         connection.execute("BEGIN")
+        yield Frozen(connection)
+
+
+@contextmanager
+def frozen_table(backup: Path, table: str) -> Iterator[Frozen]:
+    """Yield a reader of one small table of a backup. Raises ``StorageError`` if that is damaged."""
+    columns = tables.REPLICATED[table]
+    rows = [tuple(map(row.get, columns)) for row in snapshot.read_rows(backup, table)]
+    with closing(sqlite3.connect(":memory:")) as connection:
+        connection.execute(f"CREATE TABLE {table} ({', '.join(columns)})")
+        marks = ", ".join("?" * len(columns))
+        connection.executemany(f"INSERT INTO {table} VALUES ({marks})", rows)  # noqa: S608
         yield Frozen(connection)

@@ -150,6 +150,26 @@ def read_header(path: Path) -> Header:
         raise StorageError(f"{path.name} is not a whole snapshot: {error}") from error
 
 
+def read_rows(path: Path, table: str) -> list[dict[str, str | int | None]]:
+    """Return the rows of one small table, and verify the file's checksum.
+
+    Raises:
+        StorageError: the file is damaged.
+    """
+    rows = []
+    head = _TableLine("", [])
+    try:
+        with gzip.open(path, "rb") as file:
+            for line in iter(lambda: file.readline(LINE_BYTES), b""):
+                if line.startswith(b'{"table"'):
+                    head = msgspec.json.decode(line, type=_TableLine)
+                elif head.table == table and line.startswith(b"["):
+                    rows.append(dict(zip(head.columns, _ROW.decode(line), strict=True)))
+    except _DECODING_ERRORS as error:
+        raise StorageError(f"{path.name} is not a whole snapshot: {error}") from error
+    return rows
+
+
 def _header(line: bytes) -> Header:
     """Decode and validate a snapshot's first line.
 

@@ -10,6 +10,7 @@ import pytest
 
 from lab.processes import free_ports, wait_until
 from lab.zonelab.installation import Machine
+from oned.storage.sealed.keys import RecoveryKey
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
@@ -159,6 +160,47 @@ def test_a_followers_backup_and_the_key_bring_the_zone_back(first, machine, tmp_
     second.succeeds("onedb", "unseal", file, "--recovery-key", key, "--to", tmp_path / "opened")
     assert (tmp_path / "opened/ca/ca.key").read_bytes() == identity["etc/ca/ca.key"]
     assert [path.name for path in (tmp_path / "opened/peers").iterdir()] == ["ca.crt"]
+
+
+def test_a_survivor_gets_the_lost_ca_with_the_key(first, machine, tmp_path):
+    key, wrong = tmp_path / "recovery.key", tmp_path / "wrong.key"
+    survivor = machine("survivor")
+    RecoveryKey.generate().save(wrong)
+    (tmp_path / "template").write_text(f'ENDPOINT="{first.url}"')
+    first.succeeds("onezone", "update", 0, tmp_path / "template")
+    first.succeeds("onedb", "seal", "--new-key", key)
+    survivor.join(first)
+    first.stop()
+    survivor.stop()
+    shutil.copytree(survivor.var, tmp_path / "var")
+    recover = ("onedb", "recover", "--confirm")
+    assert "the zone's CA is not in" in survivor.succeeds(*recover)
+    shutil.rmtree(survivor.var)
+    shutil.copytree(tmp_path / "var", survivor.var)
+
+    survivor.refuses("another recovery key", *recover, "--recovery-key", wrong)
+    assert f"ENDPOINT, {first.url}, is not" in survivor.succeeds(*recover, "--recovery-key", key)
+    assert (survivor.etc / "ca/ca.key").read_bytes() == (first.etc / "ca/ca.key").read_bytes()
+    survivor.start()
+    machine("second").join(survivor)
+
+
+def test_an_empty_machine_finds_the_newest_of_its_nightly_backups(first, machine, tmp_path):
+    key, new = tmp_path / "recovery.key", machine("new")
+    first.succeeds("onedb", "seal", "--new-key", key)
+    first.succeeds("onedb", "backup", tmp_path / "old.bck")
+    first.succeeds("oneuser", "create", "bob", "secret")
+    first.succeeds("onedb", "backup", new.var / "backups/newest.bck")
+    shutil.copy(tmp_path / "old.bck", new.var / "backups")
+    (new.var / "backups/cut.bck").write_bytes((tmp_path / "old.bck").read_bytes()[:-1])
+    first.stop()
+    restore = ("onedb", "restore", "--recovery-key", key)
+    before = new.files()
+    assert "add --confirm" in new.succeeds(*restore)
+    assert new.files() == before
+    assert "cut.bck is damaged" in new.succeeds(*restore, "--confirm")
+    new.start()
+    assert "bob" in new.succeeds("oneuser", "list")
 
 
 def test_a_restore_keeps_what_it_replaces_and_a_failed_one_changes_nothing(

@@ -69,6 +69,12 @@ def reverted(reader: Reader, now: int, unique: str) -> Statement:
     return _appended(reader, now, f"{_REVERTED}, history {unique}")
 
 
+def copied(reader: Reader) -> tuple[Statement, ...]:
+    """Return the statements that give another database the history of this one."""
+    events = reader.rows("SELECT oid, version, timestamp, comment FROM db_versioning")
+    return (Statement("DELETE FROM db_versioning", ()), *(_INSERT(*event) for event in events))
+
+
 def _appended(reader: Reader, now: int, comment: str) -> Statement:
     """Return the INSERT of the next row of ``db_versioning``, with this time and comment."""
     ((last,),) = reader.rows(*_LAST())

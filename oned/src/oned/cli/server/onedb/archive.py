@@ -7,7 +7,7 @@ the zone begins a new *history* in it. A *window* is a gapless period that can b
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -20,8 +20,6 @@ from oned.cli.server.onedb.group import F, onedb, recovery_key_option, scratch_o
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.errors import StorageError
-from oned.resources.zone.restores.future import Footprint
-from oned.resources.zone.restores.precautions import Findings
 from oned.server.restoring import Outcome
 from oned.storage.archive import replay, timestamps
 from oned.storage.archive.catalog import History, Run
@@ -125,7 +123,7 @@ def _window(history: History, run: Run) -> dict[str, Any]:
 
 
 def describe(outcome: Outcome) -> Iterator[str]:
-    """Yield the lines of a restore's report: warnings, where it ended, and which VMs differ."""
+    """Yield the lines of a restore's report: warnings, where it ended, and what it held back."""
     for warning in outcome.warnings:
         yield f"Warning: {warning}"
     if outcome.history:
@@ -134,45 +132,13 @@ def describe(outcome: Outcome) -> Iterator[str]:
         yield f"The last change that was restored is from {timestamps.show(outcome.time_us)}."
     elif outcome.header and outcome.header.changed_at:
         yield freshness.describe_age(outcome.header)
-    if outcome.findings.has_hosts:
-        yield from _findings(outcome.findings)
-    yield from outcome.federation
-
-
-def _findings(result: Findings) -> Iterator[str]:
-    """Yield the report's lines about the VMs and images that differ from the restored state."""
-    yield from _vms(
-        "The restored zone does not know these VMs. It leaves them alone, and does not reuse their"
-        " IDs, addresses or console ports:",
-        result.unknown,
-    )
-    yield from _vms(
-        "These VMs are no longer where the restored zone has them, and are locked. They are now:",
-        result.moved,
-    )
-    yield from _vms("These VMs were terminated later, and their disks are gone:", result.ended)
-    if result.changed:
-        yield "These VMs have changed in other ways, and are locked:"
-    for vm in result.changed:
-        yield f"{vm.vm:>8} {vm.name:<20} {'; '.join(vm.reasons)}"
     for heading, ids in (
-        ("The operations of these VMs were under way, and wait for 'onevm recover'", result.held),
-        ("These images are locked, because unknown VMs depend on them", result.images),
-        ("Overdue scheduled actions of these VMs are skipped", result.skipped),
+        (
+            "The operations of these VMs were under way, and wait for 'onevm recover'",
+            outcome.findings.held,
+        ),
+        ("Overdue scheduled actions of these VMs are skipped", outcome.findings.skipped),
     ):
         if ids:
             yield f"{heading}: {', '.join(map(str, ids))}"
-    if not result.unknown:
-        yield "No later VM is on record."
-    yield "'onehost show' will list the VMs that the zone does not know as ZOMBIES and ORPHANS."
-    yield "Once it runs, the zone compares itself with its hosts. Then run 'onezone reclaim'."
-
-
-def _vms(heading: str, vms: Sequence[Footprint]) -> Iterator[str]:
-    """Yield ``heading`` and a table of the VMs, or nothing if there are none."""
-    if vms:
-        yield heading
-        yield f"{'ID':>8} {'NAME':<20} {'STATE':<12} {'HOST':<20} ADDRESSES"
-    for vm in vms:
-        addresses = ",".join(address.ip or address.mac for address in vm.addresses)
-        yield f"{vm.oid:>8} {vm.name:<20} {vm.state:<12} {vm.host or '-':<20} {addresses or '-'}"
+    yield from outcome.federation

@@ -26,19 +26,19 @@ from oned.cli.server import sealer
 from oned.cli.server.backup_check import ends_in_order, examine
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
-from oned.cli.server.onedb import freshness
+from oned.cli.server.onedb import freshness, sources
 from oned.cli.server.onedb.group import (
     database_option,
     database_path,
     force_option,
     onedb,
-    open_backup,
     recovery_key_option,
     scratch_option,
 )
 from oned.cli.settings import default_path
 from oned.cli.terminal import echo
 from oned.errors import OnedError, StorageError
+from oned.server import restoring
 from oned.storage import backup, locations
 from oned.storage.export import Export
 from oned.storage.scratch import scratch_directory
@@ -282,8 +282,11 @@ def _report(path: Path | None, content: dict[str, Any]) -> None:
 def verify_backup(location: str, scratch: Path, *, start: bool, recovery_key: Path | None) -> None:
     """Verify a backup by restoring it into a temporary database."""
     with ends_in_order(), scratch_directory(scratch) as directory:
-        path, manifest = open_backup(location, directory, Keyring.of(default_path(), recovery_key))
-        header = examine(path, Path(directory)).header if start else backup.verify(path)
+        keyring = Keyring.of(default_path(), recovery_key)
+        source, manifest = sources.fetch(location, None, Path(directory), keyring)
+        result = examine(source.snapshot, Path(directory)) if start else restoring.rehearse(source)
+    header = result.header
+    assert header is not None
     echo(
         f"{location} is whole{', and a server works with it' if start else ''}:"
         f" zone {header.zone_uuid or 'solo'}, entry {header.index}"

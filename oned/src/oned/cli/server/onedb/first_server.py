@@ -1,4 +1,4 @@
-"""Turns this machine into the first server of a restored zone: its only member.
+"""Turns this machine into the first server of a restored zone: its only voter.
 
 A *sealed* backup also brings the zone's keys, certificates and settings, in its *manifest*.
 """
@@ -6,42 +6,44 @@ A *sealed* backup also brings the zone's keys, certificates and settings, in its
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from oned import private
 from oned.cli.settings import adopt_server_variables, settings
-from oned.config import environment_file
+from oned.config import Config, environment_file
 from oned.errors import OnedError, StorageError
+from oned.model import activation, standby
+from oned.model.activation import Phase
+from oned.model.federation import membership
+from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
+from oned.net import pki
+from oned.net.endpoint import is_own
+from oned.raft.types import Configuration, Member
 from oned.server import forced_bootstrap, identity
-from oned.server.enrolment import renewal
+from oned.server.enrolment import lost_authority, renewal
 from oned.server.enrolment.zone import Zone
 from oned.server.sealing import credentials, deposits, installing
 from oned.server.sealing.layout import Layout
 from oned.server.sealing.replacements import Replacements, content_of
-from oned.storage import backup
+from oned.storage.inspection import frozen
 from oned.storage.sealed import keys
 from oned.storage.sealed.backups import File, Manifest
-from oned.storage.sealed.keys import Keyring
+from oned.storage.sealed.keys import KeyMissing, Keyring
 from oned.storage.store import Store
-
-
-def has_peers(database: Path) -> bool:
-    """Whether a database belongs to a zone with further servers."""
-    try:
-        owner = identity.read(database)
-    except StorageError:
-        return Store.others_vote(database)
-    return owner is not None and len(owner.configuration.members) > 1
 
 
 class FirstServer:
     """The steps before, during and after the restore of a first server's database.
 
     Files are written through ``changes``, which rolls them back if the restore fails.
+
+    Attributes:
+        author: the server that sealed the backup whose files were installed, or "".
     """
 
     def __init__(self, config_path: Path, changes: Replacements, *, inactive: bool) -> None:
@@ -54,24 +56,43 @@ class FirstServer:
         self._changes = changes
         self._inactive = inactive
         self._notes: list[str] = []
-        self._author = ""
+        self.author = ""
         self._is_new = False
-        self._lost_hosts: set[str] = set()
+        self._kept = Configuration()
+        self._history = Change()
+        self._former: tuple[Member, ...] = ()
 
     def machine(self) -> Layout:
         """Reload the server's settings, and return them with the locations of its files."""
         return Layout(*settings(self._config_path))
 
-    def install(self, manifest: Manifest, *, force: bool, replace_files: bool) -> None:
+    def keep_servers(self, origin: str) -> None:
+        """Keep the members that the database here lists, and continue its history.
+
+        A server gives its data up only for a history that continues its own, and the source may be
+        of an earlier one.
+
+        Raises:
+            StorageError: this server is no member of a zone with that ``origin``.
+        """
+        machine = self.machine()
+        self._kept = identity.members(machine.environment)
+        if machine.config.federation.solo or not self._kept.named(machine.environment.server_name):
+            raise StorageError("--keep-servers needs the database of a member: run it on one")
+        with frozen(machine.environment.var / "one.db") as tables:
+            if zone_history.read(tables).partition(".")[0] != origin:
+                raise StorageError("--keep-servers needs a source of this server's own zone")
+            self._history = Change(zone_history.copied(tables))
+
+    def install(self, manifest: Manifest, *, replace_files: bool) -> None:
         """Install a sealed backup's files, and load the resulting oned.env into ``os.environ``.
 
         A server of the same zone gets only the files that it lacks, unless ``replace_files``.
 
         Raises:
-            OnedError: the server is running, has a database and ``force`` is off, or the
-                installation fails.
+            OnedError: the installation fails.
         """
-        self._author = manifest.server
+        self.author = manifest.server
         current = None
         with suppress(OnedError):  # An empty machine has no settings.
             current = self.machine()
@@ -84,7 +105,6 @@ class FirstServer:
             machine = self.machine()
         else:
             machine = installing.adapt(manifest, self._config_path, environ, self._notes)
-        _check_replaceable(machine.environment.var / "one.db", force=force)
         self._notes += install(manifest, machine, self._changes)
         self._notes += _misplaced_credentials(machine, self._changes)
         os.environ.update(environ)
@@ -101,19 +121,17 @@ class FirstServer:
         self._notes.append(f"The standby keeps the recovery key in {path}.")
 
     def rebuild(self, store: Store, also: Change) -> None:
-        """Rewrite the restored database ``store`` so that this server is the zone's only member.
+        """Rewrite the restored database ``store`` so that this server is the zone's only voter.
 
         ``also`` holds further database changes to apply. A server that is not solo and has no peer
         certificate at all first gets one, from a new CA if it has none, and a random one_auth if
         that is missing. oneadmin gets the password in one_auth, if that file exists.
         """
         machine = self.machine()
-        machine = replace(machine, environment=credentials.locate(machine, store, self._author))
+        machine = replace(machine, environment=credentials.locate(machine, store, self.author))
         config = machine.config
         environment = machine.environment
-        members = store.configurations()[-1][1].members
-        self._lost_hosts = {credentials.host_of(member.endpoint) for member in members}
-        self._lost_hosts.discard(credentials.host_of(environment.server_endpoint))
+        self._former = store.configurations()[-1][1].members
         self._is_new = credentials.needs_certificate(machine)
         if self._is_new:
             self._notes += credentials.create_login(machine, store, self._changes)
@@ -126,23 +144,39 @@ class FirstServer:
                 f"There is no {environment.auth_file}: write oneadmin:PASSWORD into it. If that"
                 " password is lost, write a new one, and repeat the restore with --force."
             )
+        if self._kept.members:
+            store.force_bootstrap(
+                self._history,
+                zone_uuid=store.state.zone_uuid,
+                server_id=store.state.server_id,
+                configuration=store.configurations()[-1][1],
+            )
         forced_bootstrap.rebuild(
-            store, config, environment, oneadmin=oneadmin, also=also, inactive=self._inactive
+            store,
+            config,
+            environment,
+            oneadmin=oneadmin,
+            also=also,
+            inactive=self._inactive,
+            kept=self._kept,
         )
 
-    def finish(self, database: Path, zone_id: int) -> list[str]:
+    def finish(self, database: Path, zone_id: int, keyring: Keyring) -> list[str]:
         """Complete the setup once the database is in place, and return the notes for the user.
 
-        On a new machine or after a sealed backup, this renews certificates if the CA is here, and
-        refreshes the files for sealing. A failure of either only adds a note. It also corrects the
-        owner of the database's files.
+        With the recovery key, a server without the zone's CA takes it from its sealed copy. On a
+        new machine or after a sealed backup, this renews certificates if the CA is here, and
+        refreshes the files for sealing. A failure only adds a note. It also corrects the owner of
+        the database's files.
         """
         machine = self.machine()
         notes = self._notes
         config = machine.config
         environment = machine.environment
         authority = machine.folders["ca"]
-        if self._is_new or self._author:
+        if not (config.federation.solo or self._kept.members):
+            notes += _take_authority(machine, keyring)
+        if self._is_new or self.author:
             try:
                 if not config.federation.solo and os.access(authority / "ca.key", os.R_OK):
                     source = renewal.Here(Zone(config, environment, authority))
@@ -152,22 +186,67 @@ class FirstServer:
                     notes.append(f"The HTTPS certificate does not name {', '.join(hosts)}.")
             except OnedError as error:
                 notes.append(f"Warning: {error}. Run 'oned pki renew'.")
-        endpoint = identity.zone_endpoint(database) if self._is_new else ""
-        if credentials.host_of(endpoint) in self._lost_hosts:
+        if self._is_dead(endpoint := identity.zone_endpoint(database), database, config):
             notes.append(
-                f"The zone's ENDPOINT, {endpoint}, is a former server's: change it with"
-                f" 'onezone update {zone_id}'."
+                f"Warning: the zone's ENDPOINT, {endpoint}, is not this server's. Unless it leads"
+                f" here, change it with 'onezone update {zone_id}'."
             )
-        if self._is_new and not self._author:
+        if self._is_new and not self.author:
             notes.append(
                 "Only a sealed backup has oned.conf, HTTPS certificates, hook scripts, one_key and"
                 " the SSH files. Put your copies in place before you start the server."
             )
-        if self._author:
+        if self.author:
             count = len(self._changes.written)
-            notes.insert(0, f"The backup was sealed by {self._author}. Files written: {count}.")
+            notes.insert(0, f"The backup was sealed by {self.author}. Files written: {count}.")
         private.give_back(database)
         return [*notes, *(f"Kept: {path}" for path in self._changes.kept)]
+
+    def _is_dead(self, endpoint: str, database: Path, config: Config) -> bool:
+        """Return True if the zone's ``endpoint`` is a lost server's, or nothing brings it here."""
+        owner = identity.read(database)
+        assert owner is not None
+        place = urlsplit(endpoint)
+        if place.netloc in _addresses(owner.configuration.members) or not place.hostname:
+            return False
+        is_here = config.leader_hook is not None or is_own(place.hostname)
+        return place.netloc in _addresses(self._former) or not is_here
+
+
+def _addresses(members: Iterable[Member]) -> set[str]:
+    return {urlsplit(member.endpoint).netloc for member in members}
+
+
+def next_step(database: Path) -> str:
+    """Return what the administrator of the rebuilt zone in ``database`` is to do next."""
+    with frozen(database) as tables:
+        zone_id = membership.zone_id(tables)
+        if standby.read(tables) is not None:
+            return f"The zone is a read-only standby until you run 'onezone promote {zone_id}'."
+        phase = activation.phase(tables)
+        if phase is Phase.INACTIVE:
+            advice = activation.advice(tables) or f"Next, run 'onezone activate {zone_id}'"
+            return f"{advice}."
+    caveat = f"If its original is alive, the zone stays inactive ('onezone show {zone_id}').\n"
+    return f"{caveat if phase is Phase.ASKING else ''}Next, run 'onezone reclaim'."
+
+
+def _take_authority(machine: Layout, keyring: Keyring) -> Iterator[str]:
+    """If the zone's CA is not here, restore it from this server's sealed copy; yield a note."""
+    folder = machine.folders["ca"]
+    if os.path.lexists(folder / pki.AUTHORITY_KEY):
+        return
+    try:
+        lost_authority.recover(machine, keyring.recovery_key("its copy"))
+    except KeyMissing:
+        yield (
+            f"Warning: the zone's CA is not in {folder}, and new machines need it to join. With the"
+            " recovery key, 'oned invite --recovery-key FILE' restores it."
+        )
+    except OnedError as error:
+        yield f"Warning: the zone's CA is not in {folder}, and cannot be restored: {error}."
+    else:
+        yield f"This server now has the zone's CA, in {folder}."
 
 
 def _misplaced_credentials(machine: Layout, changes: Replacements) -> Iterator[str]:
@@ -186,17 +265,3 @@ def _misplaced_credentials(machine: Layout, changes: Replacements) -> Iterator[s
             f" {environment.auth_file.parent}. Start the server with the same ONE_AUTH, or unset"
             " it and repeat the restore with --force."
         )
-
-
-def _check_replaceable(database: Path, *, force: bool) -> None:
-    """Raise ``StorageError`` if the server runs, or if its database exists and ``force`` is off.
-
-    This is checked before any file is replaced.
-    """
-    try:
-        with backup.claimed(database):
-            if database.exists() and not force:
-                raise StorageError(f"the database {database} exists: -f puts it aside")
-    finally:
-        with suppress(OSError):
-            private.give_back(database)

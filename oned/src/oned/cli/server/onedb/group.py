@@ -6,6 +6,7 @@ import json
 import os
 import tempfile
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from functools import partial
 from importlib import import_module
 from pathlib import Path
@@ -18,6 +19,8 @@ from oned.cli.command import ResourceGroup
 from oned.cli.server.mysql import refuse_dump
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
+from oned.config import Config, Environment
+from oned.errors import ConfigError
 
 if TYPE_CHECKING:
     from oned.storage.sealed import backups
@@ -54,6 +57,26 @@ database_option = click.option(
 def force_option(what: str) -> Callable[[F], F]:
     """Return a decorator that adds ``--force``, with the help text ``what``."""
     return click.option("-f", "--force", is_flag=True, help=what)
+
+
+confirm_option = click.option(
+    "--confirm", is_flag=True, help="Without a location: rebuild the zone without asking"
+)
+
+
+def settings_if_any(config_path: Path) -> tuple[Config, Environment | None]:
+    """Load the server's settings, or return defaults and None if they are missing or invalid."""
+    try:
+        return settings(config_path)
+    except ConfigError:
+        return Config(), None
+
+
+def scratch_beside(database: Path) -> AbstractContextManager[str]:
+    """Return a temporary directory on the database's file system, which has room for a backup."""
+    from oned.storage.scratch import scratch_directory  # noqa: PLC0415 (--help needs no storage)
+
+    return scratch_directory(next(filter(os.path.isdir, database.absolute().parents)))
 
 
 def database_path(given: Path | None, config_path: Path) -> Path:

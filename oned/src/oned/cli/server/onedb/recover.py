@@ -1,107 +1,355 @@
-"""``onedb recover``: rebuilds a zone that has lost its quorum from the server on this machine."""
+"""Brings a zone back on this machine, for ``onedb restore`` and its short form ``onedb recover``.
+
+It takes the newest *source* (see ``sources``), unless the user asks for an older one, and makes
+this machine the zone's *first server*: its only voter.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import os
-import shlex
 import sys
-import uuid
+from collections.abc import Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass
 from pathlib import Path
+from tempfile import mkdtemp
 
 import click
 
+from oned import private
+from oned.cli.server import protecting
+from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
-from oned.cli.server.onedb.group import force_option, onedb
-from oned.cli.server.onedb.restore import carry_out
+from oned.cli.server.onedb import sources
+from oned.cli.server.onedb.archive import describe
+from oned.cli.server.onedb.first_server import FirstServer, next_step
+from oned.cli.server.onedb.group import (
+    confirm_option,
+    force_option,
+    onedb,
+    recovery_key_option,
+    scratch_beside,
+    settings_if_any,
+)
+from oned.cli.server.onedb.sources import Candidate, Kind
 from oned.cli.server.units import UNIT, systemctl
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
+from oned.config import Config, load_environment
 from oned.config.environment import DEFAULT_VAR
-from oned.errors import StorageError
-from oned.server import forced_bootstrap, identity, survivors
-from oned.server.survivors import Server
+from oned.errors import DatabaseDamaged, OnedError, StorageError
+from oned.model.activation import Phase
+from oned.server import identity, restoring, survivors
+from oned.server.restoring import Outcome, Rollback
+from oned.server.sealing.replacements import Replacements
 from oned.storage import backup
+from oned.storage.archive.targets import Target
+from oned.storage.sealed.backups import Manifest
+from oned.storage.sealed.keys import KeyMissing, Keyring
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """The options of ``onedb restore``. ``database`` is that of ``--sqlite``."""
+
+    config_path: Path
+    keyring: Keyring
+    location: str | None = None
+    target: Target | None = None
+    database: Path | None = None
+    rollback: Rollback = Rollback.NO
+    force: bool = False
+    confirm: bool = False
+    first_server: bool = False
+    keep_servers: bool = False
+    inactive: bool = False
+    standby: bool = False
+    replace_files: bool = False
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether ``location`` is wanted even if another source is newer."""
+        wants_the_past = self.inactive or self.rollback is not Rollback.NO
+        is_point = self.target not in (None, Target())
+        return bool(self.location) and (self.force or self.standby or wants_the_past or is_point)
+
+    def place(self) -> Path:
+        """Return the database's path. A sealed backup needs no oned.conf, as it brings one."""
+        if self.database:
+            return self.database
+        if self.keyring.given and not self.target:
+            environment = settings_if_any(self.config_path)[1] or load_environment(Config())
+        else:
+            environment = settings(self.config_path)[1]
+        return environment.var / "one.db"
 
 
 @onedb.command("recover")
 @config_option
-@click.option("--confirm", is_flag=True, help="Rebuild the zone without asking")
+@confirm_option
 @force_option("Go on although another server has a leader or a newer log, or a majority is left")
-def recover(config_path: Path, *, confirm: bool, force: bool) -> None:
-    """Rebuild a zone that has lost its quorum for good, with this server as its only member.
+@recovery_key_option
+def recover(
+    config_path: Path, *, confirm: bool, force: bool, recovery_key: Path | None = None
+) -> None:
+    """Rebuild a zone that has lost its quorum for good: "onedb restore" without a location."""
+    keyring = Keyring.of(config_path, recovery_key)
+    bring_back(Options(config_path, keyring, force=force, confirm=confirm))
 
-    It first shows which servers are left, and asks. Without a terminal and without --confirm, it
-    only shows that. Changes that only the lost servers had are lost.
 
-    Run as root, it stops and starts the packaged service. Otherwise, stop the server yourself.
+def bring_back(options: Options) -> None:
+    """Rebuild the zone on this machine, start it if it is the packaged service, and report.
+
+    Raises:
+        OnedError: the rebuild failed, and changed nothing; or the rebuilt zone does not work.
     """
-    config, environment = settings(config_path)
-    database = environment.var / "one.db"
-    servers = asyncio.run(survivors.find(database))
-    others = [server.member for server in servers if not server.is_own]
-    if not others:
-        echo("Nothing to recover: this server is the zone's only member. Start it if it is down.")
-        return
-    for server in servers:
-        echo(f"{server.member.name}: {_describe(server)}")
-    _check(servers, force=force)
-    forced_bootstrap.read_credentials(environment.auth_file)
-    echo(
-        f"{environment.server_name} becomes the only member. Changes that only the others had are"
-        f" lost.\noneadmin gets the password in {environment.auth_file}."
-    )
-    if not confirm:
-        if not (sys.stdin.isatty() and click.confirm("Rebuild the zone?", err=True)):
-            echo("Nothing was changed. To rebuild the zone, add --confirm.")
-            return
-        _check(asyncio.run(survivors.find(database)), force=force)  # Servers may be back by now.
-    is_service = os.geteuid() == 0 and environment.var == DEFAULT_VAR and systemctl("stop", UNIT)
-    try:
-        _require_stopped(database)
-        request = forced_bootstrap.Request(id=str(uuid.uuid4()), server=environment.server_name)
-        carry_out(request, config, environment)
-        zone_id = identity.zone_id(database)
-    finally:
-        if is_service:
-            systemctl("start", UNIT)
-    start = "The server is starting. Next" if is_service else "Start the server. Then"
-    echo(f"{start}, take in what the hosts did, and add other servers again:\n  onezone reclaim")
-    for member in others:
-        echo(
-            f"  onezone server-add {zone_id} --name {member.name} --rpc {member.endpoint}"
-            f" --peer {shlex.quote(member.peer_endpoint)}"
+    with ends_in_order(), scratch_beside(options.place()) as directory, ExitStack() as service:
+        with Replacements() as changes:
+            rebuild = _Rebuild(options, Path(directory), changes)
+            chosen = rebuild.choose()
+            is_service = _stop(options, service)
+            outcome = rebuild.carry_out(chosen)
+        service.pop_all()
+    place = options.place()
+    notes = rebuild.server.finish(place, outcome.zone_id, options.keyring)
+    for line in (*notes, *describe(outcome)):
+        echo(line)
+    echo(f"{place} restored up to entry {outcome.index}.")
+    config, environment = settings(options.config_path)
+    if not options.first_server:
+        try:
+            identity.check(config, environment)
+        except OnedError as error:
+            raise StorageError(f"The server cannot start: {error}") from None
+    if is_service:
+        systemctl("enable", UNIT)
+        systemctl("start", UNIT)
+        protecting.wait_until(
+            config,
+            "become the leader",
+            lambda status: status.get("serving") and status.get("activation") != Phase.ASKING,
         )
+    echo(f"{'The server leads' if is_service else 'Start the server'}. {next_step(place)}")
 
 
-def _check(servers: list[Server], *, force: bool) -> None:
-    """Raise ``ClickException`` if a rebuild is unsafe or needless. With ``force``, only warn.
+def _stop(options: Options, undo: ExitStack) -> bool:
+    """Stop the packaged service, and return True; return False if this command does not manage it.
 
-    That is the case if this server is no member, a server has a leader or a newer log, or a
-    majority is left.
+    If the server was running, ``undo`` starts it again.
     """
-    if objection := survivors.objection(servers):
-        if not force:
-            raise click.ClickException(f"Nothing was changed: {objection}. --force overrules this.")
-        echo(f"Warning: {objection}.", err=True)
+    place = options.place()
+    if options.first_server or options.database or os.geteuid() or place.parent != DEFAULT_VAR:
+        return False
+    was_running = _is_in_use(place)
+    is_service = systemctl("stop", UNIT)
+    if is_service and was_running:
+        undo.callback(systemctl, "start", UNIT)
+    return is_service
 
 
-def _require_stopped(database: Path) -> None:
-    """Raise ``StorageError`` if the database cannot be locked, as while its server runs."""
+def _is_in_use(database: Path) -> bool:
+    """Return True if the database cannot be locked, as while its server runs."""
     try:
         with backup.claimed(database):
-            pass
-    except StorageError as error:
-        raise StorageError(f"{error}. Nothing was changed: stop the server first") from None
+            private.give_back(database)
+    except StorageError:
+        return True
+    return False
 
 
-def _describe(server: Server) -> str:
-    """Return a line on whether a server answers, where its log ends, and if it has a leader."""
-    if not (server.is_left or server.has_leader):
-        return "does not answer, or has lost its data"
-    facts = ["this server" if server.is_own else "answers"]
-    if server.last:
-        facts.append(f"its log ends at term {server.last[0]}, index {server.last[1]}")
-    if server.has_leader:
-        facts.append("it has a leader")
-    return "; ".join(facts)
+def _require_zones_key(keyring: Keyring) -> None:
+    """Raise ``StorageError`` if the user's recovery key is not the one that is sealed for."""
+    if keyring.given:
+        keys = keyring.recovery_key("the CA").sealing_keys()
+        if keyring.seals() and keyring.sealing_key() not in keys:
+            raise StorageError(f"Nothing was changed: {keyring.given} is another recovery key")
+
+
+class _Rebuild:
+    """Chooses a source, and makes the first server's database of it."""
+
+    def __init__(self, options: Options, scratch: Path, changes: Replacements) -> None:
+        self._options = options
+        self._scratch = scratch
+        self._fetched: dict[Candidate, restoring.Source] = {}
+        self._manifest: Manifest | None = None
+        self.server = FirstServer(
+            options.config_path, changes, inactive=options.inactive or options.standby
+        )
+
+    def choose(self) -> list[Candidate]:
+        """List the sources, and return the one to take. With ``--force``, fallbacks may follow.
+
+        Raises:
+            ClickException: a rebuild would lose data, or is needless, and is not forced.
+            Exit: there is nothing to do, or the user has only asked for a preview.
+        """
+        options = self._options
+        named = self._open_location()
+        if not options.place().exists():
+            self._install()  # A sealed backup's oned.conf and oned.env lead to the archive.
+        config = settings_if_any(options.config_path)[0]
+        found = sources.survey(named, options.place(), config, self._scratch, options.keyring)
+        ranked = sources.newest_first(found)
+        known = [source for source in found if source.history]
+        if not known or (not named and known[0].kind is Kind.ARCHIVE and known != ranked):
+            raise StorageError("No source here shows which zone to restore: name a backup")
+        chosen = named if named and options.is_exact else ranked[0]
+        if named and chosen.kind is Kind.DATABASE and chosen != named:
+            raise click.ClickException(
+                f"Nothing was changed: {chosen} is the newest source. To rebuild the zone from it,"
+                f" give no location. To go back to {named}, -f puts it aside."
+            )
+        assert chosen.history is not None
+        if options.keep_servers:
+            self.server.keep_servers(chosen.history.origin)
+        if chosen.kind is Kind.DATABASE and self._is_alone():
+            echo("Nothing to recover: this server is its zone's only member. Start it if need be.")
+            raise click.exceptions.Exit
+        own = next((source for source in found if source.kind is Kind.DATABASE), None)
+        if own and not options.force:
+            is_spare = own in ranked or isinstance(own.fault, DatabaseDamaged)
+            if options.is_exact or not is_spare:
+                raise StorageError(f"the database {own.location} exists: -f puts it aside")
+        if not options.is_exact and (own or not named):
+            self._ask_servers(chosen, ranked)
+        self._announce(chosen, ranked[0])
+        if not (named or options.confirm):
+            if not (sys.stdin.isatty() and click.confirm("Rebuild the zone?", err=True)):
+                echo("Nothing was changed. To rebuild the zone, add --confirm.")
+                raise click.exceptions.Exit
+            self._ask_servers(chosen, ranked)  # Servers may be back by now.
+        return ranked if options.force and not named else [chosen]
+
+    def _open_location(self) -> Candidate | None:
+        """Fetch and describe the source that the user has named, if any.
+
+        Without a location and a database, fetch the newest nightly backup for its files.
+        """
+        options = self._options
+        place = options.place()
+        if options.location is None:
+            _require_zones_key(options.keyring)
+            nightly = sources.of_nightly_backups(place.parent, self._scratch, options.keyring)
+            for newest in [] if place.exists() else sources.newest_first(list(nightly))[:1]:
+                self._fetch(newest.location, None)
+            return None
+        if options.database is None and Path(options.location).resolve() == place.resolve():
+            if (own := next(sources.of_database(place), None)) is None or own.fault:
+                raise own.fault if own and own.fault else StorageError(f"{place} has no zone")
+            return own
+        source = self._fetch(options.location, options.target)
+        if options.replace_files and not self._manifest:
+            raise click.UsageError("--replace-files needs a sealed backup, and no --sqlite")
+        named = sources.of_fetched(options.location, source)
+        self._fetched[named] = source
+        return named
+
+    def _fetch(self, location: str, target: Target | None) -> restoring.Source:
+        """Fetch a source. The files of the first sealed backup are kept for ``_install``."""
+        directory = Path(mkdtemp(dir=self._scratch))
+        source, manifest = sources.fetch(location, target, directory, self._options.keyring)
+        if self._options.database is None:
+            self._manifest = self._manifest or manifest
+        return source
+
+    def _install(self) -> None:
+        """Install the keys and settings of the sealed backup, if there is one, once."""
+        if self._manifest and not self.server.author:
+            self.server.install(self._manifest, replace_files=self._options.replace_files)
+
+    def _is_alone(self) -> bool:
+        """Return True if the database here already is that of a zone without other servers."""
+        if settings(self._options.config_path)[0].federation.solo:
+            return True
+        owner = identity.read(self._options.place())
+        assert owner is not None
+        return [member.server_id for member in owner.configuration.members] == [
+            owner.state.server_id
+        ]
+
+    def _ask_servers(self, chosen: Candidate, ranked: Sequence[Candidate]) -> None:
+        """Print which servers are left. Without ``--force``, raise if they are a better way."""
+        assert chosen.history is not None
+        own = next((source for source in ranked if source.kind is Kind.DATABASE), None)
+        environment = settings_if_any(self._options.config_path)[1]
+        servers = asyncio.run(
+            survivors.find(
+                next((source.members for source in ranked if source.members), ()),
+                chosen.history,
+                own_name=environment.server_name if environment else "",
+                own_last=own.position if own and own.history == chosen.history else None,
+            )
+        )
+        for server in servers:
+            echo(str(server))
+        if objection := survivors.objection(servers, chosen.position):
+            if not self._options.force:
+                raise click.ClickException(
+                    f"Nothing was changed: {objection}. --force overrules this."
+                )
+            echo(f"Warning: {objection}.", err=True)
+
+    def _announce(self, chosen: Candidate, newest: Candidate) -> None:
+        """Print which source is taken, and what that loses."""
+        options = self._options
+        if options.target not in (None, Target()):
+            echo(f"The source is {chosen}, up to {options.target}.")
+        elif chosen != newest:
+            echo(f"The source is {chosen}, although {newest} is newer.")
+        elif options.location in (None, chosen.location):
+            echo(f"The source is {chosen}, the newest.")
+        else:
+            echo(f"The source is {chosen}, the newest. --force takes {options.location} instead.")
+        if options.location is None:
+            environment = settings(options.config_path)[1]
+            echo(
+                "Changes that only other servers had are lost. oneadmin gets the password in"
+                f" {environment.auth_file}."
+            )
+
+    def carry_out(self, choices: Sequence[Candidate]) -> Outcome:
+        """Rebuild the zone from the first of ``choices`` that needs no missing key."""
+        if _is_in_use(self._options.place()):
+            raise StorageError(
+                f"Nothing was changed: {self._options.place()} is in use, or cannot be written."
+                " Run this as root, or stop the server first"
+            )
+        *preferred, last = choices
+        for source in preferred:
+            try:
+                return self._rebuild_from(source)
+            except KeyMissing as error:
+                echo(f"Warning: {source} is left out: {error}", err=True)
+        return self._rebuild_from(last)
+
+    def _rebuild_from(self, chosen: Candidate) -> Outcome:
+        """Install the zone's files, and make the database from ``chosen``."""
+        options = self._options
+        source = self._fetched.get(chosen)
+        if source is None and chosen.kind is not Kind.DATABASE:
+            end = Target(history=str(chosen.history)) if chosen.kind is Kind.ARCHIVE else None
+            source = self._fetch(chosen.location, end)
+        self._install()
+        if options.standby and options.keyring.given:
+            self.server.keep_recovery_key(options.keyring)
+        place = options.place()
+        config, environment = settings(options.config_path)
+        rebuild = self.server.rebuild
+        try:
+            if source is None:
+                return restoring.rebuild_in_place(place, rebuild, config, options.keyring)
+            return restoring.restore(
+                source,
+                place,
+                rebuild=rebuild,
+                config=config,
+                former=place,
+                replace=True,
+                environment=environment,
+                as_standby=options.standby,
+                rollback=options.rollback,
+            )
+        finally:
+            private.give_back(place)

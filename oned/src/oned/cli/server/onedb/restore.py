@@ -2,13 +2,14 @@
 
 An *archive* holds backups and the log entries after them, for a restore to a point in time. A
 *sealed* backup is encrypted, and includes the zone's keys and settings. To *rebuild* a zone is to
-start it again with one server, the *first server*, as its only member.
+start it again with one server, the *first server*, as its only voter.
 """
 
 from __future__ import annotations
 
 import json
 import os
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import asdict
 from functools import partial
@@ -23,33 +24,30 @@ from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
+from oned.cli.server.onedb import sources
 from oned.cli.server.onedb.archive import describe, target_options
-from oned.cli.server.onedb.first_server import FirstServer, has_peers
+from oned.cli.server.onedb.first_server import next_step
 from oned.cli.server.onedb.group import (
+    confirm_option,
     database_option,
-    database_path,
     force_option,
     onedb,
-    open_backup,
     recovery_key_option,
+    scratch_beside,
+    settings_if_any,
 )
+from oned.cli.server.onedb.recover import Options, bring_back
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
-from oned.config import Config, Environment, load_environment
-from oned.errors import ConfigError, StorageError
-from oned.model.tables.entry import Change
-from oned.server import copy_detection, forced_bootstrap, identity, restoring
+from oned.config import Config, Environment
+from oned.server import copy_detection, forced_bootstrap, restoring
 from oned.server.forced_bootstrap import Task
 from oned.server.restoring import Rollback
-from oned.server.sealing.replacements import Replacements
 from oned.storage import backup
 from oned.storage.archive import targets
-from oned.storage.scratch import scratch_directory
 from oned.storage.sealed import envelope
-from oned.storage.sealed.backups import Manifest
 from oned.storage.sealed.keys import Keyring
 from oned.storage.snapshot import Header
-from oned.storage.store import Store
 
 REPORT = "restore-report.txt"
 """The file beside the database that keeps the report of ``prepare``.
@@ -73,8 +71,8 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
     to one.db.replaced-<id>. Each id is carried out once, and again if it was interrupted.
 
     The source is an archive of the log if the JSON has "time", "index" or "latest": true, and
-    perhaps "history". The options of the same names replace them. What a restore prints about VMs
-    and one_key is also kept in restore-report.txt, beside the database.
+    perhaps "history". The options of the same names replace them. The report of a restore is also
+    kept in restore-report.txt, beside the database.
 
     With "inactive": true, the zone stays inactive as with "onedb restore --inactive". With
     "standby": true, it becomes a standby as with "onedb restore --standby". With
@@ -104,12 +102,14 @@ def carry_out(
     database is renamed, so that the server starts empty. Nothing is done if ``asked`` is None, or
     was carried out before.
     """
+    is_survivor = asked and asked.source is None and asked.server == environment.server_name
+    warnings = list(_newer_archive(config, environment)) if is_survivor else []
     try:
         task = forced_bootstrap.prepare(
-            asked, config, environment, partial(_report, environment.var / REPORT)
+            asked, config, environment, partial(_report, environment.var / REPORT, warnings)
         )
         is_rebuilt = task in (Task.BEGIN_WITH_OWN, Task.BEGIN_WITH_BACKUP)
-        zone_id = identity.zone_id(environment.var / "one.db") if is_rebuilt else None
+        advice = next_step(environment.var / "one.db") if is_rebuilt else ""
     finally:
         for name in ("one.db", forced_bootstrap.NOTE, REPORT):
             private.give_back(environment.var / name)
@@ -120,24 +120,24 @@ def carry_out(
         Task.MAKE_WAY: "This server starts with an empty database.",
     }
     echo(messages[task])
-    if asked and zone_id is not None:
-        echo(_how_it_starts(zone_id, standby=asked.standby, inactive=asked.inactive))
+    if advice:
+        echo(advice)
 
 
-def _how_it_starts(zone_id: int, *, standby: bool, inactive: bool) -> str:
-    """Return a message on whether the restored zone will start as a standby or inactive."""
-    if standby:
-        return f"The zone is a read-only standby until you run 'onezone promote {zone_id}'."
-    if inactive:
-        return f"The zone stays inactive until you run 'onezone activate {zone_id}'."
-    return (
-        "The zone first looks for its original. If that is alive, it stays inactive: see"
-        f" 'onezone show {zone_id}'."
-    )
+def _newer_archive(config: Config, environment: Environment) -> Iterator[str]:
+    """Yield a warning if the archive is newer than the database. Nobody is there to choose."""
+    if archived := sources.of_archive(config):
+        ranked = sources.newest_first([*sources.of_database(environment.var / "one.db"), *archived])
+        if ranked and ranked[0] in archived:
+            yield (
+                f"{ranked[0]} is newer than this database. To get its changes, restore the latest"
+                f" point of its history {ranked[0].history}"
+            )
 
 
-def _report(path: Path, outcome: restoring.Outcome) -> None:
+def _report(path: Path, warnings: list[str], outcome: restoring.Outcome) -> None:
     """Print the restore's report and write it to ``path``. If it is empty, delete ``path``."""
+    outcome.warnings += warnings
     lines = list(describe(outcome))
     for line in lines:
         echo(line)
@@ -148,15 +148,21 @@ def _report(path: Path, outcome: restoring.Outcome) -> None:
 
 
 @onedb.command("restore")
-@argument("location")
+@argument("location", required=False)
 @database_option
 @config_option
-@force_option("Rename an existing database to one.db.replaced-…, and continue")
+@force_option("Take LOCATION although a source is newer, or the zone works; rename the database")
+@confirm_option
 @mysql_options
 @click.option(
     "--first-server",
     is_flag=True,
-    help="Rebuild the zone from the backup, with this server as its only member",
+    help="Rebuild the zone on this server, which you stop and start yourself",
+)
+@click.option(
+    "--keep-servers",
+    is_flag=True,
+    help="Rebuild the zone on this server. The other members follow, and give their data up",
 )
 @click.option(
     "--inactive",
@@ -175,7 +181,7 @@ def _report(path: Path, outcome: restoring.Outcome) -> None:
 )
 @target_options
 @click.option(
-    "--dry-run", is_flag=True, help="Restore into a temporary database, and say what it would lack"
+    "--dry-run", is_flag=True, help="List the sources, and restore LOCATION into a temporary file"
 )
 @recovery_key_option
 @click.option(
@@ -184,110 +190,142 @@ def _report(path: Path, outcome: restoring.Outcome) -> None:
     help="Take a sealed backup's keys and settings even on a server of its zone",
 )
 def restore_backup(
-    location: str,
+    location: str | None,
     database: Path | None,
     config_path: Path,
     *,
-    force: bool,
-    first_server: bool,
-    inactive: bool,
-    standby: bool,
     dry_run: bool,
     roll_back_accounts: bool,
     recovery_key: Path | None,
-    replace_files: bool,
-    **point: Any,
+    time: str | None,
+    index: int | None,
+    latest: bool,
+    history: str | None,
+    **flags: bool,
 ) -> None:
-    """Create a database from a backup or an archive; the server must be stopped.
+    """Bring a zone back on this server, from the newest of its database, archive and backups.
 
-    Without --first-server it is a copy for a server that is to join the zone which the backup is
-    of: start it, and add it on the leader with "onezone server-add". A member of a zone needs no
-    backup, since the leader sends it what it lacks.
+    It lists the sources that this machine knows, and LOCATION: a backup or, with --time, --index or
+    --latest, an archive. Without LOCATION, it asks first. To go back in time, name the source, and
+    add --force. A replaced database is kept as one.db.replaced-…. Run as root, it stops and starts
+    the packaged service, and waits until the zone accepts writes.
 
-    With --first-server all other servers of the zone must be stopped first, and start with empty
-    databases when they are added again. Users and passwords are those of the backup; only oneadmin
-    has the password of one_auth, if that file is there. The zone takes its hosts unless a server
-    of the original answers, or a host is still connected to a leader. Then, or with --inactive, it
-    waits for "onezone activate".
+    With --recovery-key, it also restores the zone's CA. A sealed backup gives an empty machine the
+    zone's keys, certificates, settings and hook scripts.
 
-    With --recovery-key, a sealed backup turns an empty machine into the zone's first server, with
-    its keys, certificates, settings and hook scripts. That implies --first-server, unless the
-    database here lists other servers. A server of that zone keeps the files that it has.
+    This server becomes the only member, unless --keep-servers is given. oneadmin gets the password
+    of one_auth. The zone takes its hosts unless a server of the original answers, or a host is
+    still connected to a leader. Then, or with --inactive, it waits for "onezone activate".
 
-    With --time, --index or --latest, LOCATION is an archive of the log: see "onedb archive-list".
-    That needs --first-server, or --sqlite for a copy to look at. The restore lists the VMs on the
-    hosts that the zone will not know. --dry-run does only that, and the server may be running.
+    A plain backup or an archive needs --first-server or --keep-servers. Otherwise the result is a
+    copy, for a stopped server that is to join the zone, or with --sqlite to look at.
 
     A zone of a federation rewinds no other: it takes users and other shared objects from them
     again, including oneadmin's password. To give all zones those of the backup, restore the master
-    with --first-server and --roll-back-accounts.
+    with --roll-back-accounts.
     """
-    keyring = Keyring.of(config_path, recovery_key)
-    target = targets.parse(**point)
-    _require_key(location, keyring)
-    if keyring.given and not (database or target):  # The backup will bring oned.conf.
-        place = load_environment(Config()).var / "one.db"
-        first_server = first_server or not has_peers(place)
-        scratch = next(filter(os.path.isdir, place.parents))
-    else:
-        place = database_path(database, config_path)
-        scratch = None
-    if target and not (first_server or dry_run or database):
-        raise click.UsageError(
-            "A restore from an archive rebuilds the zone: stop all servers and give --first-server,"
-            " or give --sqlite FILE for a copy to look at"
-        )
-    _check_role(first_server=first_server, inactive=inactive)
-    if standby and (dry_run or not (first_server and target)):
-        raise click.UsageError("--standby needs --first-server and --latest, and has no dry run")
-    rollback = _rollback(
-        is_asked=roll_back_accounts, leads=(first_server or dry_run) and not standby
+    options = Options(
+        config_path,
+        Keyring.of(config_path, recovery_key),
+        location,
+        targets.parse(time=time, index=index, latest=latest, history=history),
+        database,
+        Rollback.REQUIRED if roll_back_accounts else Rollback.NO,
+        **flags,
     )
-    rebuilds = first_server and not dry_run
-    with (
-        ends_in_order(),
-        scratch_directory(scratch or _parent(place)) as directory,
-        Replacements() as changes,
-    ):
-        source, manifest = _fetch(location, target, directory, keyring)
-        if replace_files and not (manifest and first_server and database is None):
-            raise click.UsageError("--replace-files needs a sealed backup and --first-server")
-        server = FirstServer(config_path, changes, inactive=inactive or standby)
-        if rebuilds and manifest and database is None:
-            server.install(manifest, force=force, replace_files=replace_files)
-            place = database_path(None, config_path)
-        if standby and keyring.given:
-            server.keep_recovery_key(keyring)
-        rebuild = server.rebuild if rebuilds else _nothing if dry_run else None
-        config, environment = settings(config_path) if rebuilds else _settings_if_any(config_path)
-        new = Path(directory) / "dry-run" / place.name if dry_run else place
-        try:
-            outcome = restoring.restore(
+    is_sealed = bool(options.keyring.given) and not (database or options.target)
+    rebuilds = options.first_server or options.keep_servers or location is None or is_sealed
+    _check_usage(options, rebuilds=rebuilds, dry_run=dry_run)
+    if location:
+        _require_key(location, options.keyring)
+    if location is None or (rebuilds and not dry_run):
+        bring_back(options)
+        return
+    place = options.place()
+    with ends_in_order(), scratch_beside(place) as directory:
+        source, manifest = sources.fetch(location, options.target, Path(directory), options.keyring)
+        config, environment = settings_if_any(config_path)
+        if dry_run:
+            named = sources.of_fetched(location, source)
+            sources.survey(named, place, config, Path(directory), options.keyring)
+            outcome = restoring.rehearse(
                 source,
-                new,
-                rebuild=rebuild,
                 config=config,
                 former=place,
-                replace=force,
-                environment=None if dry_run and manifest else environment,
-                as_standby=standby,
-                rollback=rollback,
+                environment=None if manifest else environment,
+                rollback=options.rollback,
             )
-            if rebuild is None and place.name == "one.db":
-                copy_detection.note_restored(place)
-        finally:
-            private.give_back(new)
-    notes = server.finish(place, outcome.zone_id) if rebuilds else []
-    for line in (*notes, *describe(outcome)):
+        else:
+            outcome = _copy(source, place, config, environment, force=options.force)
+    for line in describe(outcome):
         echo(line)
     echo(f"{place} {'would be ' if dry_run else ''}restored up to entry {outcome.index}.")
-    if rebuilds:
-        echo("Start oned; 'oned invite' then prints the command for the other servers.")
-        echo(_how_it_starts(outcome.zone_id, standby=standby, inactive=inactive))
-    elif target is None and not dry_run:
+    if options.target is None and not dry_run:
         assert outcome.header is not None
         # Read again, because the restored database may know this server's name.
-        echo(_what_next(outcome.header, outcome.zone_id, *_settings_if_any(config_path)))
+        echo(_what_next(outcome.header, outcome.zone_id, *settings_if_any(config_path)))
+
+
+def _check_usage(options: Options, *, rebuilds: bool, dry_run: bool) -> None:
+    """Raise a usage error if options contradict each other. ``rebuilds`` means no plain copy."""
+    rolls_back = options.rollback is not Rollback.NO
+    for is_wrong, message in (
+        (
+            options.location is None
+            and (options.target or options.database or options.standby or rolls_back or dry_run),
+            "Give a backup or an archive. Without one, leave --confirm out for a preview",
+        ),
+        (
+            options.target and not (rebuilds or dry_run or options.database),
+            "An archive needs --keep-servers or --first-server, or --sqlite FILE for a copy",
+        ),
+        (options.inactive and not rebuilds, "--inactive needs --first-server"),
+        (
+            options.standby and (dry_run or not (rebuilds and options.target)),
+            "--standby needs --first-server and --latest, and has no dry run",
+        ),
+        (
+            rolls_back and (options.standby or not (rebuilds or dry_run)),
+            "--roll-back-accounts needs --first-server, and no --standby",
+        ),
+        (
+            options.keep_servers and (options.inactive or options.standby or options.database),
+            "--keep-servers excludes --inactive, --standby and --sqlite",
+        ),
+        (
+            options.replace_files and not (rebuilds and options.location),
+            "--replace-files needs a sealed backup and --first-server",
+        ),
+    ):
+        if is_wrong:
+            raise click.UsageError(message)
+
+
+def _copy(
+    source: restoring.Source,
+    place: Path,
+    config: Config,
+    environment: Environment | None,
+    *,
+    force: bool,
+) -> restoring.Outcome:
+    """Restore ``source`` to ``place`` as it is, for a server that is to join its zone."""
+    try:
+        outcome = restoring.restore(
+            source,
+            place,
+            rebuild=None,
+            config=config,
+            former=place,
+            replace=force,
+            environment=environment,
+        )
+        if place.name == "one.db":
+            copy_detection.note_restored(place)
+    finally:
+        with suppress(OSError):  # Its directory could not be created.
+            private.give_back(place)
+    return outcome
 
 
 def _require_key(location: str, keyring: Keyring) -> None:
@@ -298,55 +336,6 @@ def _require_key(location: str, keyring: Keyring) -> None:
     with suppress(OSError):
         if Path(location).is_file() and envelope.is_sealed(Path(location)):
             keyring.recovery_key(location)
-
-
-def _check_role(*, first_server: bool, inactive: bool) -> None:
-    """Raise a usage error if ``--inactive`` is given without ``--first-server``."""
-    if inactive and not first_server:
-        raise click.UsageError("--inactive needs --first-server")
-
-
-def _rollback(*, is_asked: bool, leads: bool) -> Rollback:
-    """Return ``Rollback.REQUIRED`` if ``--roll-back-accounts`` was given, else ``Rollback.NO``.
-
-    Args:
-        is_asked: the option was given. It resets a federation's accounts to those of the backup.
-        leads: the restore creates a first server or is a dry run, and is not for a standby.
-            Otherwise the option raises a usage error.
-    """
-    if is_asked and not leads:
-        raise click.UsageError("--roll-back-accounts needs --first-server, and no --standby")
-    return Rollback.REQUIRED if is_asked else Rollback.NO
-
-
-def _fetch(
-    location: str, target: targets.Target | None, directory: str, keyring: Keyring
-) -> tuple[restoring.Source, Manifest | None]:
-    """Open the backup at ``location``, or with a ``target`` the archive there.
-
-    Returns the source to restore from, and the manifest of a sealed backup or None. Temporary files
-    go into ``directory``.
-    """
-    if target is not None:
-        return restoring.from_archive(location, target, Path(directory), keyring), None
-    if Path(location).is_dir():
-        raise StorageError(
-            f"{location} is a directory: for an archive, give --time, --index or --latest"
-        )
-    path, manifest = open_backup(location, directory, keyring)
-    return restoring.Source(path, keyring=keyring), manifest
-
-
-def _settings_if_any(config_path: Path) -> tuple[Config, Environment | None]:
-    """Load the server's settings, or return defaults and None if they are missing or invalid."""
-    try:
-        return settings(config_path)
-    except ConfigError:
-        return Config(), None
-
-
-def _nothing(_store: Store, _also: Change) -> None:
-    """Do nothing. A dry run passes this in place of the function that rebuilds the zone."""
 
 
 def _what_next(
@@ -373,15 +362,3 @@ def _what_next(
         f"  onezone server-add {zone_id} --name NAME --rpc http://ADDRESS:2633/RPC2\n"
         "Then type here what that prints: it brings the certificate and the settings."
     )
-
-
-def _parent(database: Path) -> Path:
-    """Create the database's directory if needed, and return it.
-
-    Temporary files go there, since it has the space for a backup.
-    """
-    try:
-        database.parent.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        raise StorageError(f"{database.parent} cannot be made: {error.strerror}") from None
-    return database.parent

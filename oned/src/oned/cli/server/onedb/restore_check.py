@@ -20,20 +20,18 @@ import click
 from oned.agent.trust import client_context
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
+from oned.cli.server.onedb import sources
 from oned.cli.server.onedb.archive import target_options
-from oned.cli.server.onedb.group import onedb, open_backup, recovery_key_option, scratch_option
+from oned.cli.server.onedb.group import onedb, recovery_key_option, scratch_option
 from oned.cli.settings import default_path
 from oned.cli.terminal import echo
 from oned.errors import StorageError
 from oned.leader_hooks.kubernetes import SERVICE_ACCOUNT
 from oned.server import restoring
-from oned.storage import backup
-from oned.storage.archive import replay, targets
-from oned.storage.archive.targets import Target
+from oned.storage.archive import targets
 from oned.storage.scratch import scratch_directory
 from oned.storage.sealed.backups import Manifest
 from oned.storage.sealed.keys import Keyring
-from oned.storage.store import Store
 
 _FOLDER = "kubernetes/"
 _REQUEST_SECONDS = 15
@@ -59,28 +57,12 @@ def check_restore(
 ) -> None:
     """Verify that a backup, or a point in an archive, can be restored. It needs no oned.conf."""
     keyring = Keyring.of(default_path(), recovery_key)
-    target = targets.parse(**point)
-    manifest = None
     with ends_in_order(), scratch_directory(scratch) as directory:
-        if target is None:
-            path, manifest = open_backup(location, directory, keyring)
-            index = int(backup.verify(path).index)
-        else:
-            index = _replay(location, target, Path(directory), keyring)
+        source, manifest = sources.fetch(location, targets.parse(**point), Path(directory), keyring)
+        index = restoring.rehearse(source).index
     if to_secret is not None:
         _fill_secret(to_secret, _operator_files(location, manifest))
     echo(f"{location} can be restored, up to entry {index}.")
-
-
-def _replay(location: str, target: Target, scratch: Path, keyring: Keyring) -> int:
-    """Restore an archive up to ``target`` into ``scratch``, and return the last applied index."""
-    source = restoring.from_archive(location, target, scratch, keyring)
-    assert source.archive is not None
-    assert source.route is not None
-    with closing(Store(scratch / "one.db")) as store:
-        store.install(source.snapshot)
-        replay.replay(source.archive, source.route, target, store, scratch)
-        return store.state.applied
 
 
 def _operator_files(location: str, manifest: Manifest | None) -> dict[str, str]:

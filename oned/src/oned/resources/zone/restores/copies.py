@@ -26,19 +26,22 @@ from oned.resources.zone.restores import original
 KEPT_INACTIVE = "it was restored with the option 'inactive'"
 
 
-def marked(reader: Reader, *, inactive: bool = False) -> tuple[Statement, ...]:
+def marked(
+    reader: Reader, *, inactive: bool = False, asks_servers: bool = True
+) -> tuple[Statement, ...]:
     """Return the statements that mark a database as a copy, and save the original's endpoints.
 
     They also delete any host's report that another zone has taken over. ``reader`` must still list
     the original's servers. With ``inactive``, the copy never activates itself. A zone that was
     imported from OpenNebula and is not active yet gets no statements. The row is written in every
-    version of the storage format: older servers ignore it.
+    version of the storage format: older servers ignore it. Without ``asks_servers``, only the hosts
+    will be asked.
     """
     zone = Zone.load(reader, membership.zone_id(reader))
     if zone is None or activation.is_inactive_import(reader):
         return ()  # only a person activates it anyway
     before = activation.inactive_copy(reader) or Copy()
-    endpoints = (*before.endpoints, *endpoints_of(zone))
+    endpoints = (*before.endpoints, *endpoints_of(zone)) if asks_servers else ()
     copy = replace(before, endpoints=tuple(dict.fromkeys(endpoints)))
     if inactive:
         copy = replace(copy, phase=Phase.INACTIVE, reason=KEPT_INACTIVE, reason_code=UNSET)
