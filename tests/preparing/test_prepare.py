@@ -124,7 +124,13 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
 def test_it_shows_the_changes_and_makes_none_unconfirmed(site: Site) -> None:
     before = site.states()
     output = site.refused("onehost prepare node1 node2")
-    for text in ("node2:", "qemu-system-x86", "create the user oneadmin", "nft -f -", "add --yes"):
+    for text in (
+        "node2:",
+        "qemu-system-x86",
+        "create the user oneadmin",
+        "nft -f -",
+        "add --confirm",
+    ):
         assert text in output
     key = site.nodes["node1"].shell("ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub").split()[1]
     assert f"trust the host key {key}" in output

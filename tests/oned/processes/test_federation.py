@@ -142,7 +142,7 @@ def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
 
     expect_shared_app(master, slave)
 
-    assert "--yes" in slave.run("onezone", "federation", "promote", "--force", code=255)
+    assert "--confirm" in slave.run("onezone", "federation", "promote", "--force", code=255)
     assert "Zone 100 is the master" in slave.run("onezone", "federation", "promote")
     until(lambda: master.role() == "slave")
     slave.run("onezone", "federation", "expel", "0")

@@ -52,7 +52,9 @@ def prepare(
     if prints:
         names = list(users) or ["HOST..."]
         click.echo(build_script(trust.zone_key(session), is_storage=storage), nl=False)
-        command = " ".join(["onehost trust", *["--replace"] * replace, *["--yes"] * yes, *names])
+        command = " ".join(
+            ["onehost trust", *["--replace"] * replace, *["--confirm"] * yes, *names]
+        )
         echo(f"Run this as root on each host. Then, here: {command}", err=True)
         return
     if not hosts:

@@ -48,11 +48,14 @@ class Scanned(NamedTuple):
 
 
 def confirming(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Give a command the options ``--replace`` and ``--yes``."""
+    """Give a command the options ``--replace`` and ``--confirm``."""
     replace = click.option(
         "--replace", is_flag=True, help="Accept a changed host key, as after a reinstallation"
     )
-    return replace(click.option("--yes", is_flag=True, help="Confirm without being asked")(command))
+    confirm = click.option(
+        "--confirm", "--yes", "yes", is_flag=True, help="Confirm without being asked"
+    )
+    return replace(confirm(command))
 
 
 @click.command("trust", cls=ResourceCommand)
@@ -144,7 +147,7 @@ def show(name: str, changes: Sequence[str], notes: Sequence[str] = ()) -> None:
 def confirm(*, yes: bool) -> None:
     """Raise ``CommandError`` unless the user agrees."""
     if not (yes or (sys.stdin.isatty() and click.confirm("Go on?", err=True))):
-        raise CommandError("Nothing was changed. Confirm on a terminal, or add --yes.")
+        raise CommandError("Nothing was changed. Confirm on a terminal, or add --confirm.")
 
 
 def store(session: Session, machines: Sequence[Scanned], *, replace: bool) -> None:

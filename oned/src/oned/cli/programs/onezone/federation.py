@@ -343,14 +343,14 @@ def expel(session: Session, zoneid: str) -> None:
 
 @federation.command("promote")
 @click.option("--force", is_flag=True, help="Do not ask the master, which is lost")
-@click.option("--yes", is_flag=True, help="Confirm --force without being asked")
+@click.option("--confirm", "--yes", "yes", is_flag=True, help="Confirm --force without being asked")
 @connected
 def promote(session: Session, force: bool, yes: bool) -> None:
     """Make this zone the master. It catches up first, and the master becomes a slave."""
     if force and not yes:
         echo(_FORCED, err=True)
         if not (sys.stdin.isatty() and click.confirm("Promote this zone?", err=True)):
-            raise CommandError("Nothing was changed. Confirm on a terminal, or add --yes.")
+            raise CommandError("Nothing was changed. Confirm on a terminal, or add --confirm.")
     zone = session.call("one.federation.promote", force)
 
     def progress(status: _Element) -> str:

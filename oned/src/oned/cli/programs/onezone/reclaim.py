@@ -29,7 +29,7 @@ _ID_MAX = 2**31 - 1
 
 @click.command("reclaim")
 @click.option("--vm", metavar="id", type=click.IntRange(0, _ID_MAX), help="Only this VM")
-@click.option("--confirm", is_flag=True, help="Do not ask")
+@click.option("--confirm", "--yes", is_flag=True, help="Do not ask")
 @click.option(
     "--give-up",
     metavar="host",

@@ -29,7 +29,7 @@ POLL_SECONDS = 0.1
 
 @click.command("resume")
 @click.option("--roll-back", is_flag=True, help="Give all zones the accounts of the backup")
-@click.option("--yes", is_flag=True, help="Confirm without being asked")
+@click.option("--confirm", "--yes", "yes", is_flag=True, help="Confirm without being asked")
 @connected
 def resume(session: Session, roll_back: bool, yes: bool) -> None:
     """Let a restored master go on, with the newest accounts that it can reach.
@@ -39,7 +39,7 @@ def resume(session: Session, roll_back: bool, yes: bool) -> None:
     differences = outages.through_outages(lambda: session.document("one.federation.differences"))
     echo("\n".join(_preview(differences, roll_back=roll_back)))
     if not (yes or (sys.stdin.isatty() and click.confirm("Go on?", err=True))):
-        raise CommandError("Nothing was changed. Confirm on a terminal, or add --yes.")
+        raise CommandError("Nothing was changed. Confirm on a terminal, or add --confirm.")
     session.call("one.federation.resume", roll_back, differences.findtext("MARK", ""))
     deadline = time.monotonic() + outages.OUTAGE_SECONDS
     while True:
