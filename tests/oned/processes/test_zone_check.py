@@ -89,6 +89,25 @@ async def test_an_administrator_finds_keeps_and_releases_an_impaired_leader(zone
     await until_found(("server-0", "unreachable"), ("server-2", "unreachable"), ("", "no_quorum"))
 
 
+def test_a_held_level_is_a_notice_until_it_is_released(tmp_path, source_of):
+    zone = MixedZone(tmp_path)
+
+    def check():
+        return command(zone.named(names[0])["endpoint"], tmp_path / "one_auth", "check")
+
+    try:
+        zone.start_missing(source_of(history.RELEASES["0.5"]))
+        names = zone.order(0)
+        zone.client(zone.leader()).zone.holdlevel(0, True)
+        for name in names:
+            zone.replace(name, str(history.ROOT / "oned" / "src"))
+        zone.until(lambda: "so VMs get no records" in check().stdout, "it is listed")
+        zone.client(zone.leader()).zone.holdlevel(0, False)
+        zone.until(lambda: "[level_held]" not in check().stdout, "it is gone")
+    finally:
+        zone.down()
+
+
 def test_a_zone_is_checked_during_its_upgrade_from_0_4(tmp_path, source_of):
     zone = MixedZone(tmp_path)
 

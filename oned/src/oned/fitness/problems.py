@@ -410,6 +410,15 @@ ZONE_DISABLED = Problem(
     "When the maintenance is over, run 'onezone enable'.",
 )
 
+LEVEL_HELD = Problem(
+    "level_held",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "The zone is held below its release's level, and lacks that level's features and safeguards",
+    "When you no longer need a rollback, run 'onezone level --release'. On Kubernetes, remove"
+    " spec.updateStrategy.holdLevel.",
+)
+
 INACTIVE = Problem(
     "inactive",
     Severity.DEGRADED,

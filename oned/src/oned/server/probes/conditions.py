@@ -9,6 +9,8 @@ from oned.fitness import conditions, problems
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model import activation
+from oned.model.tables import levels
+from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.transactions.services import TransactionServices
 
@@ -70,8 +72,8 @@ class Conditions(Probe[None]):
             yield from self._of_tables(status)
 
     def _of_tables(self, status: Mapping[str, Any]) -> Iterator[Finding]:
-        """Yield findings if the zone is disabled or inactive, or its ENDPOINT wrongly names
-        HTTP.
+        """Yield findings if the zone is disabled, held at a level or inactive, or if its ENDPOINT
+        wrongly names HTTP.
         """
         services = self._services
         zone_id = services.zone_id
@@ -80,9 +82,22 @@ class Conditions(Probe[None]):
             remedy = f"When the maintenance is over, run 'onezone enable {zone_id}'."
             text = "The zone is disabled: it refuses changes, and runs no schedules"
             yield problems.ZONE_DISABLED.found(text, remedy=remedy)
+        if (level := levels.of(reader)) < levels.LATEST and levels.is_held(reader):
+            yield _level_held(level, zone_id)
         yield from conditions.of_activation(
             services.phase, activation.advice(reader), zone_id, is_standby=services.is_read_only
         )
         if zone := Zone.load(reader, zone_id):
             servers = [member["endpoint"] for member in status["members"]]
             yield from conditions.of_endpoint(zone_id, zone.template.get("ENDPOINT"), servers)
+
+
+def _level_held(level: int, zone_id: int) -> Finding:
+    """Return the notice for a zone that is held at ``level``, with what a restore would miss."""
+    text = f"The zone is held at level {level} of {levels.LATEST}"
+    if level < Level.SHARED_FAULTS:
+        text += ", so VMs get no records, and a restore would miss their latest changes"
+    elif level < Level.MAINTENANCE:
+        text += ", so a restore would miss the hosts that are newer than its backup"
+    remedy = problems.LEVEL_HELD.remedy.replace("--release", f"{zone_id} --release")
+    return problems.LEVEL_HELD.found(text, remedy=remedy)
