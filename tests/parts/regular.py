@@ -70,6 +70,7 @@ SYSTEM = (
             "tests/oned/resources/backups/test_chains_after_a_restore.py",
             "tests/oned/resources/backups/test_firmware_state.py",
             *files("tests/oned/resources/zone", "fsck reclaiming reclaimed_references restores"),
+            "tests/oned/resources/zone/test_records_decide.py",
             *files(
                 "tests/operator/convergence",
                 """sealed_backups placement refusals_in_a_world restored_objects neighbours

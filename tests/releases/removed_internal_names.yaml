@@ -120,3 +120,8 @@
   introduced: "0.6"
   names: [first_server.has_peers]
   instead: nothing, as a sealed backup always makes a first server
+
+- package: oned.resources.zone.restores
+  introduced: "0.6"
+  names: [contrast.of_content]
+  instead: contrast.of_definition

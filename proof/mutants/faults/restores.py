@@ -41,7 +41,7 @@ MUTANTS = (
         "later-devices-not-compared",
         "A VM whose record has other disks or NICs differs.",
         f"{_COMPARISON}.verdicts",
-        "changes += contrast.of_content(known, expected)",
+        "changes += contrast.of_definition(self._call, _unlocked(known, case), expected)",
         "pass",
     ),
     _mutant(

@@ -25,7 +25,7 @@ from oned.agent.facets.devices import DEVICES
 from oned.agent.guests import machines, variables
 from oned.agent.network.rule_keeper import RuleKeeper
 from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, footprints
-from oned.agent.records import survey, writing
+from oned.agent.records import roster, survey, writing
 from oned.agent.reporting import Reporter, measure
 from oned.agent.storage.files import images
 from oned.agent.system import Lock, System
@@ -120,7 +120,7 @@ class Agent:
         await record.finish(result)
         return result
 
-    async def ask(self, query: Query) -> Result:
+    async def ask(self, query: Query) -> Result:  # noqa: PLR0912  # one for each kind
         """Pass a query to the handler for its kind, and return the result.
 
         ``Failed`` and ``Unavailable`` become a result with the outcome ``failed``.
@@ -146,6 +146,8 @@ class Agent:
             if query["query"] == "write-records":
                 await self._leader.keep_mark(query.get("mark", ""))
                 return await writing.Writer(self._mounts, self._leader).answer(query)
+            if query["query"] == "roster":
+                return await roster.answer(self._system, self._leader, query)
             if query["query"] == "forget-journals":
                 return await forgetting.answer(self._system, self._leader, query)
             if query["query"] == "check":

@@ -17,14 +17,15 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from itertools import count
+from typing import TypeVar
 
 import msgspec
 import structlog
 from msgspec.structs import replace
 
 from oned.agent.backoff import Backoff
-from oned.agent.protocol import Result
-from oned.agent.protocol.records import Page
+from oned.agent.protocol import Query, Result
+from oned.agent.protocol.records import Page, RosterQuery, StoredRoster
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
@@ -42,7 +43,8 @@ from oned.resources.hosts.fences import FENCES
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
 from oned.resources.vms.model import Vm
-from oned.resources.zone.restores import differences, progress, sightings, sources
+from oned.resources.vms.records.envelope import Unreadable
+from oned.resources.zone.restores import differences, progress, rosters, sightings, sources
 from oned.resources.zone.restores.sightings import Sighting
 from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import pause
@@ -63,6 +65,8 @@ MOUNTS_MAX = 64
 
 EAGER_READERS = 3
 """How many hosts try to read a shared datastore before their own VMs are compared without it."""
+
+T = TypeVar("T")
 
 _log = structlog.get_logger()
 
@@ -247,6 +251,7 @@ class Comparer:
             source = replace(source, status=Status.AWAITED, error="")
             by_vm, mounts, error = await self._survey(source, host)
             if not source.is_shared:
+                await self._read_roster(host)
                 await self._read_shared(host, mounts)
             if not error:  # Only a complete answer shows what is absent.
                 expected = self._changes.read(progress.residents, source)
@@ -262,6 +267,34 @@ class Comparer:
                 await pause()
         if error:
             raise Unreachable(error)
+
+    async def _read_roster(self, host: str) -> None:
+        """Await the later hosts that this host's roster names, or raise ``Unreachable``.
+
+        A roster that cannot be opened is only logged: waiting would not repair it.
+        """
+        query = RosterQuery(query="roster", sealed="", with_text=True)
+        sealed = "".join((await self._ask(host, query, StoredRoster)).get("pieces", ()))
+        try:
+            later = self._changes.read(rosters.later_hosts, sealed)
+        except Unreadable as error:
+            _log.warning("the list of hosts cannot be read", host=host, error=str(error))
+            return
+        if later:
+            async with self._deciding:
+                await self._changes.decide(sources.await_hosts, later)
+
+    async def _ask(self, host: str, query: Query, answer: type[T]) -> T:
+        """Return the details of a host's result as an ``answer``, or raise ``Unreachable``."""
+        timeouts = self._changes.services.config.timeouts
+        factor = max(timeouts.factor(name) for name in ("ssh", "libvirt", "mount"))
+        result = await self._links.ask(Target(SSH, host), query, SERVER.uid, factor)
+        if result["outcome"] != "done":
+            raise Unreachable(result.get("message", ""))
+        try:
+            return msgspec.convert(result.get("details", {}), answer)
+        except msgspec.ValidationError as error:
+            raise Unreachable(f"the answer of {host} is malformed: {error}") from None
 
     async def _read_shared(self, host: str, mounts: list[str]) -> None:
         """Compare the shared datastores that ``host`` can read, after storing ``mounts`` as new
@@ -297,17 +330,10 @@ class Comparer:
         assert self._sites is not None
         config = self._changes.services.config
         query = self._sites.query(source, str(config.datastore_location))
-        factor = max(config.timeouts.factor(name) for name in ("ssh", "libvirt", "mount"))
         by_vm = dict[int, Sighting]()
         errors = list[str]()
         for _ in range(PAGES_MAX):
-            result = await self._links.ask(Target(SSH, host), query, SERVER.uid, factor)
-            if result["outcome"] != "done":
-                raise Unreachable(result.get("message", ""))
-            try:
-                page = msgspec.convert(result.get("details"), Page)
-            except msgspec.ValidationError as error:
-                raise Unreachable(f"the answer of {host} is malformed: {error}") from None
+            page = await self._ask(host, query, Page)
             sightings.add_page(by_vm, source, page)
             errors = errors or [f"{path}: {text}" for path, text in page["errors"].items()]
             if not page["next"]:

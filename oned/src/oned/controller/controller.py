@@ -39,6 +39,7 @@ from oned.controller.host_probe import HostProbe
 from oned.controller.links import Links
 from oned.controller.monitor import Monitor
 from oned.controller.records import agenda
+from oned.controller.records.roster_writer import RosterWriter
 from oned.controller.records.writer import RecordWriter
 from oned.controller.rescheduler import Rescheduler
 from oned.controller.scheduled_actions import Timetable
@@ -155,6 +156,7 @@ class _Leadership:
         self.links = links
         self._locks = GroupLocks(changes, links, tasks)
         self._records = RecordWriter(changes, links, tasks, due_records)
+        self.rosters = RosterWriter(changes, links, tasks)
         self.sender = Sender(
             changes,
             links,
@@ -199,6 +201,7 @@ class _Leadership:
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
         self._tasks.start("records", self._records.run)
+        self._tasks.start("rosters", self.rosters.run)
         self._tasks.start("journals", self._clean_journals)
         self.comparer.load()
         self.checker.load()
@@ -261,7 +264,8 @@ class _Leadership:
             self._follow(change.table, change.key, str(after.get("body", "")))
 
     def _wake_queues(self) -> None:
-        """Make the scheduler and the backup queue retry their waiting VMs."""
+        """Wake the loops whose work may have waited for the comparison with the hosts."""
+        self.rosters.wake()
         self._scheduler.zone_changed()
         self._backups.zone_changed()
 
@@ -295,12 +299,14 @@ class _Leadership:
             self._monitor.follow_host(oid, host)
             self.host_fencer.follow_host(oid, host)
             self.checker.follow_host(oid, host)
+            self.rosters.follow_host(oid, host)
             self._offers.put_host(oid, host)
         else:
             oid = int(key or 0)
             datastore = Datastore.parse(body) if body else None
             self._monitor.follow_datastore(oid, datastore)
             self._backup_surveys.follow_datastore(oid)
+            self.rosters.follow_datastore(oid, datastore)
             self._offers.put_datastore(oid, datastore)
         self._scheduler.zone_changed()
 
@@ -382,6 +388,7 @@ class Controller:
                     self._leadership.role_changed()
                 elif change.key == LEVEL:
                     self._leadership.checker.level_changed()
+                    self._leadership.rosters.wake()
                 elif change.key == takeover.NAME:
                     self._confirm_takeover()
         elif self._term is not None:

@@ -119,6 +119,9 @@ IMAGE_HOLD = f"{PREFIX}IMAGE_"
 LOST_DATASTORES = JsonRows(f"{PREFIX}LOST_DATASTORE_", int)
 """The IDs of datastores that only records name, by the ``host_key`` of their names."""
 
+PRESUMED = JsonRows(f"{PREFIX}PRESUMED_", bool)
+"""Marks the VMs that a reclaim has ended only because no host had them. A record revives them."""
+
 
 def address_key(network_id: int, range_id: int, index: int) -> str:
     """Return the key of a network address in ``CLAIMS``."""

@@ -7,6 +7,8 @@ import pytest
 from oned import fsck
 from oned.controller.drivers.dummy import INVENTORY
 from oned.model.calls.failures import Failure
+from oned.model.federation.membership import Membership, Recovery
+from oned.model.tables import attributes
 from oned.model.vm_states import State
 from oned.resources.hosts import inventory
 from oned.resources.hosts.model import Host
@@ -211,6 +213,25 @@ def test_backups_are_taken_in_by_the_same_method(tmp_path):
         for check_only, result in ((True, "ready"), (False, "done"), (False, "none")):
             assert f"<RESULT>{result}<" in zone.admin("zone.reclaim", 0, 0, check_only, "")
         assert (zone.chains(), fsck.check(zone)) == ([[0, 1]], [])
+
+
+def test_a_backup_waits_for_an_owner_that_a_federation_may_return(tmp_path):
+    def set_membership(own):
+        zone.write(attributes.put(*own.row()))
+
+    with closing(RestoredBackups(tmp_path)) as zone:
+        zone.boot("")
+        saved = zone.save()
+        zone.admin("vm.chown", 0, zone.admin("user.allocate", "dana", "secret", "core", []), -1)
+        zone.back_up()
+        zone.restore(saved)
+        zone.survey()
+        set_membership(Membership(recovery=Recovery()))
+        answer = zone.admin("zone.reclaim", 0, 0, False, "")
+        assert "<RESULT>blocked<" in answer
+        assert "wait for user dana" in answer
+        set_membership(Membership())
+        assert "add it for oneadmin" in zone.admin("zone.reclaim", 0, 0, False, "")
 
 
 def test_an_overdue_action_does_not_run(zone):

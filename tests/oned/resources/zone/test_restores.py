@@ -82,7 +82,10 @@ def test_a_later_change_is_listed_and_stops_operations(zone, evidence, change, k
 @pytest.mark.parametrize(
     ("change", "reason"),
     [
-        (("vm.disksnapshotcreate", 0, 0, "one"), "it has gained snapshot 0 of disk 0"),
+        (
+            ("vm.disksnapshotcreate", 0, 0, "one"),
+            "disk 0 has changed; it has gained snapshot 0 of disk 0",
+        ),
         (("vm.diskresize", 0, 0, "2"), "disk 0 has changed"),
         (("vm.action", "suspend", 0), "it has gained saved memory"),
         (("vm.chown", 0, 1, -1), "it was given to serveradmin"),
@@ -343,6 +346,7 @@ def test_a_backup_of_an_older_level_is_compared(level):
     zone.known.migrate()
     later = zone.deploy(GUEST.format(1, 6001))
     zone.lose_database(backup)
-    assert zone.compare() == {later: "later"}
+    migrated = {0: "changed"} if level == 4 else {}  # Level 5 adds to a volatile disk.
+    assert zone.compare() == {**migrated, later: "later"}
     assert_taken(zone, 1, 6001)
     zone.known.close()

@@ -407,7 +407,7 @@ Query = Union[
 ]
 """Safe to repeat, and in no journal.
 
-Only ``Enforce``, ``Inquiry``, ``WriteRecords`` and ``ForgetJournals`` write.
+Only ``Enforce``, ``Inquiry``, ``WriteRecords``, ``RosterQuery`` and ``ForgetJournals`` write.
 """
 
 

@@ -15,6 +15,9 @@ FILE = ".record"
 DETACHED = "records"
 """A system datastore's directory for the records of stored VMs without files, by subject."""
 
+ROSTER = "hosts"
+"""The name of the *roster* in a host's journal: the zone's list of hosts, sealed like a record."""
+
 VERSION = 1
 LENGTH_MAX = 640 * 1024
 """The most characters of a sealed record, which has to fit into one reply of a host."""
@@ -191,4 +194,19 @@ class Page(TypedDict):
     next: str
 
 
-RecordQuery = Union[WriteRecords, Survey]
+class RosterQuery(TypedDict):
+    """Store a roster, unless ``sealed`` is empty. The result's ``details`` are ``StoredRoster``."""
+
+    query: Literal["roster"]
+    sealed: str
+    with_text: bool
+
+
+class StoredRoster(TypedDict, total=False):
+    """The subject of the host's roster, and if asked for its text. Empty if there is none."""
+
+    subject: str
+    pieces: list[str]
+
+
+RecordQuery = Union[WriteRecords, Survey, RosterQuery]

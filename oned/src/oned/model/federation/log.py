@@ -15,6 +15,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
+from oned.model.federation import membership
 from oned.model.federation.membership import LEVEL, Epoch
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader, Row, Statement
@@ -151,6 +152,15 @@ REPLICA = "ONED_FEDERATION_REPLICA"
 def replica(reader: Reader) -> Replica:
     """Read the state of this zone's copy of the shared rows, or the default if none is stored."""
     return msgspec.json.decode(attributes.read(reader, REPLICA) or "{}", type=Replica)
+
+
+def is_catching_up(reader: Reader) -> bool:
+    """Return True while other zones of a federation may have accounts that this one lacks.
+
+    That is so in a restored master until it resumes, and in a slave until its snapshot is complete.
+    """
+    own = membership.read(reader)
+    return own.recovery is not None or (own.is_slave and replica(reader).scan is not None)
 
 
 class Version(Struct, frozen=True):

@@ -17,7 +17,7 @@ the datastores.
 """
 
 from oned.resources.backups.chains.opening import begin, give_up
-from oned.resources.backups.chains.reclaiming import preview, reclaim, relink
+from oned.resources.backups.chains.reclaiming import preview, reclaim, relink, unknown_accounts
 from oned.resources.backups.chains.rows import ChainDifference, differences, differing_vms
 from oned.resources.datastores.unverified import Awaited, awaited
 
@@ -32,4 +32,5 @@ __all__ = [
     "preview",
     "reclaim",
     "relink",
+    "unknown_accounts",
 ]

@@ -43,6 +43,19 @@ def preview(call: Call, difference: ChainDifference) -> list[str]:
     return lines
 
 
+def unknown_accounts(call: Call, difference: ChainDifference) -> list[str]:
+    """Name the users and groups that own a difference's new backups, and that the zone lacks."""
+    names = set()
+    for change in difference.changes:
+        if change.image == NO_OID and (origin := change.origin):
+            user, group = _owner(call, origin)
+            if user.name != origin.user.name:
+                names.add(f"user {origin.user.name}")
+            elif group.name != origin.group.name:
+                names.add(f"group {origin.group.name}")
+    return sorted(names)
+
+
 def reclaim(draft: Draft, difference: ChainDifference) -> None:
     """Update, add and remove images as a difference says, and delete the difference.
 

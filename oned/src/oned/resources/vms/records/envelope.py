@@ -37,10 +37,15 @@ def seal(cipher: AttributeCipher, record: VmRecord) -> str:
 
     Raise ``TooLarge`` if hosts cannot return it.
     """
-    header = Header(VERSION, record.subject, record.stamp).render()
-    packed = zlib.compress(msgspec.json.encode(record), 1)
-    encrypted = _aead(cipher.keys[0]).encrypt(packed, [header.encode()])
-    sealed = header + base64.b64encode(encrypted).decode()
+    header = Header(VERSION, record.subject, record.stamp)
+    return encrypt(cipher, header, msgspec.json.encode(record))
+
+
+def encrypt(cipher: AttributeCipher, header: Header, content: bytes) -> str:
+    """Return any content in the sealed format of a record, or raise ``TooLarge``."""
+    clear = header.render()
+    encrypted = _aead(cipher.keys[0]).encrypt(zlib.compress(content, 1), [clear.encode()])
+    sealed = clear + base64.b64encode(encrypted).decode()
     if len(sealed) > LENGTH_MAX:
         raise TooLarge(
             f"the record exceeds {LENGTH_MAX // 1024} KiB: shorten the templates of the VM and its"
@@ -58,6 +63,14 @@ def unseal(cipher: AttributeCipher | None, sealed: str, subject: str = "") -> Vm
     Raises:
         Unreadable: the record is damaged, too new or of another VM, or no key fits.
     """
+    try:
+        return _DECODER.decode(decrypt(cipher, sealed, subject))
+    except msgspec.DecodeError:
+        raise Unreadable("its record is damaged") from None
+
+
+def decrypt(cipher: AttributeCipher | None, sealed: str, subject: str = "") -> bytes:
+    """Return the content that ``encrypt`` has sealed. Arguments and errors are as in ``unseal``."""
     header = header_of(sealed)
     if header is None:
         raise Unreadable("its record is damaged")
@@ -69,10 +82,10 @@ def unseal(cipher: AttributeCipher | None, sealed: str, subject: str = "") -> Vm
         raise Unreadable("its record needs the zone's one_key, which this server lacks")
     clear, colon, payload = sealed.rpartition(":")
     for key in cipher.keys:
-        with suppress(InvalidTag, ValueError, msgspec.DecodeError):
+        with suppress(InvalidTag, ValueError):
             encrypted = base64.b64decode(payload, validate=True)
             packed = _aead(key).decrypt(encrypted, [(clear + colon).encode()])
-            return _DECODER.decode(zlib.decompress(packed))
+            return zlib.decompress(packed)
     raise Unreadable("its record is damaged, or was sealed with another one_key")
 
 

@@ -16,6 +16,7 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import wrong_parameter
@@ -159,6 +160,7 @@ def done_vms(draft: Draft, period: Period, first: int, last: int) -> Batch:
             if not (deletions.delete(LOG, oid) and deletions.delete(HISTORY, oid)):
                 return Batch(oid, count)
             _close_account(draft, vm)
+            comparison.PRESUMED.put(draft, oid, None)
             verbs.remove(draft, RESOURCE, vm)
             count += 1
     return Batch(following, count)

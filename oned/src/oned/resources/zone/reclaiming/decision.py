@@ -13,10 +13,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import usage
+from oned.model.tables.levels import Level
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.history import transitions
@@ -101,6 +103,9 @@ def _reclaim(draft: Draft, group: Sequence[Difference], *, is_forced: bool) -> l
             own = _book(Intake(draft, record), member, former)
         else:
             own = ["it ends in the database; nothing is deleted on any host"]
+            if former and not member.is_terminated and draft.call.has(Level.MAINTENANCE):
+                comparison.PRESUMED.put(draft, member.vm, value=True)
+                own.append("if it is on a host that the zone lacks, add that, and reclaim again")
         prefix = "" if member is group[0] else f"together with VM {member.vm}: "
         lines += [prefix + line for line in own]
     return lines
@@ -110,11 +115,11 @@ def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
     """Free the quotas, leases, images and hosts of the database's VM, and drop its operation.
 
     With ``has_ended``, the VM becomes DONE. No host is contacted. Returns the VM, or None if it is
-    missing or was terminated before.
+    missing, or has ended before and stays so.
     """
     stored = draft.call.peek(Vm, oid)
     if stored is None or not stored.lifecycle_state.exists:
-        return None
+        return None if has_ended else stored
     vm = draft.edit(Vm, oid)
     usage.refund(draft, vm.uid, vm.gid, demand.usage(vm))
     with store.editing(draft, vm) as run:
@@ -148,6 +153,8 @@ def _book(intake: Intake, difference: Difference, former: Vm | None) -> list[str
     obstacles.
     """
     vm = intake.vm
+    intake.check_accounts()
+    comparison.PRESUMED.put(intake.draft, vm.oid, None)
     differences.remove_notice(vm)
     if holds.is_locked(vm):  # The record is from a database that was restored itself.
         vm.lock = None

@@ -18,6 +18,7 @@ from oned.model.access.permissions import Lock, Permissions
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.draft import Draft
+from oned.model.federation import log
 from oned.model.pools import objects
 from oned.model.pools.objects import PoolObject
 from oned.resources.datastores import Datastore
@@ -35,6 +36,14 @@ class Obstacle(NamedTuple):
 
     text: str
     holders: tuple[int, ...] = ()
+
+
+def awaiting(account: str) -> str:
+    """Return the advice for an ``account``, such as "user ann", that a federation may return."""
+    return (
+        f"wait for {account}, until this zone has the federation's accounts again. See: onezone"
+        " federation status"
+    )
 
 
 class Blocked(Exception):
@@ -79,6 +88,17 @@ class Intake:
         """Raise ``Blocked`` if there are obstacles."""
         if self._obstacles:
             raise Blocked(self.vm.oid, *dict.fromkeys(self._obstacles))
+
+    def check_accounts(self) -> None:
+        """Raise ``Blocked`` if the record names a user or group that may still return.
+
+        Whatever belongs to an unknown account would otherwise pass to oneadmin for good.
+        """
+        models = {model.KIND.root: model for model in (User, Group)}
+        for used in self.record.references if log.is_catching_up(self.call.reader) else ():
+            if used.kind in models and self.same(models[used.kind], used.oid) is None:
+                self.block(awaiting(f"{used.kind.lower()} {used.name}"))
+        self.check()
 
     def reference(self, model: type[PoolObject], oid: int) -> Reference:
         """Return the name, owner and other details that the record has for the object ``oid``.
@@ -147,8 +167,6 @@ class Intake:
             owned.lock = Lock(owned.lock.level, locker, owned.lock.time)
         if user.oid != owned.uid:
             self.note(f"{title} goes to {user.name}: its owner {owned.uname} is unknown")
-            if self.call.membership.is_slave:
-                self.note("if the master has that user, first wait until this zone has caught up")
             group = self.call.view(Group, ONEADMIN)
             owned.permissions = Permissions(owned.permissions.mode & _OWNER_BITS)
         elif group is None or group.name != owned.gname:

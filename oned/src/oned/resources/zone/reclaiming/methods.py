@@ -17,11 +17,12 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
 from oned.model.common import verbs
+from oned.model.federation import log
 from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.backups import chains
 from oned.resources.vms.model import Vm
-from oned.resources.zone.reclaiming import decision
+from oned.resources.zone.reclaiming import decision, intake
 from oned.resources.zone.restores import differences, holds
 from oned.resources.zone.restores.differences import Difference
 from oned.resources.zone.restores.methods import authorize, build_element
@@ -72,10 +73,13 @@ def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> s
     if difference:
         lines, trial = decision.decide(call, difference, is_forced=mode == _FORCE)
     effects, obstacles = (lines, []) if trial else ([], lines)
-    effects += [line for chain in backups for line in chains.preview(call, chain)]
-    if not (trial or backups):
-        result = Result.BLOCKED if difference else Result.NONE
-        if difference and not check_only:  # The audit trail must not call this a success.
+    waits = _waits(call, backups)
+    obstacles += [text for text in waits if text not in obstacles]
+    ready = [] if waits else backups
+    effects += [line for chain in ready for line in chains.preview(call, chain)]
+    if not (trial or ready):
+        result = Result.BLOCKED if obstacles else Result.NONE
+        if obstacles and not check_only:  # The audit trail must not call this a success.
             call.audit_event = AuditEvent(call.author, error=result.name)
     elif check_only:
         result = Result.READY
@@ -91,6 +95,14 @@ def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> s
     backup_reasons = ["its backups differ"] if backups else []
     reasons = difference.reasons if difference else backup_reasons
     return _answer(vm_id, name, result, reason=reasons, effect=effects, obstacle=obstacles)
+
+
+def _waits(call: Call, backups: Iterable[chains.ChainDifference]) -> list[str]:
+    """Return an obstacle for each owner of these backups that a federation may return."""
+    if not log.is_catching_up(call.reader):
+        return []
+    names = {name for chain in backups for name in chains.unknown_accounts(call, chain)}
+    return [intake.awaiting(name) for name in sorted(names)]
 
 
 def _check(call: Call, oid: int, vm_id: int, mode: str) -> None:

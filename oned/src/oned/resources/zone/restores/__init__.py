@@ -14,7 +14,9 @@ Begin with ``precautions``, then read ``progress`` and ``judging``.
 - ``baseline`` tells which records are newer than the database
 - ``former_ids`` tells which IDs in such records mean the same as in the database
 - ``sources`` lists what to survey, and ``sightings`` groups the answers by VM
+- ``rosters`` tells of the hosts that are newer than the database
 - ``judging`` collects that evidence, ``verdicts`` evaluates it, and ``contrast`` compares versions
+- ``definitions`` splits a version into the parts that are compared
 - ``differences`` stores a verdict, with ``reservations`` and ``holds``
 - ``progress`` has the transactions of ``controller.comparer``
 - ``methods`` has ``one.zone.differences`` and ``one.zone.giveup``

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple, Self
 
 from oned.agent.protocol.records import Directory, Domain
+from oned.model.calls.call import Call
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.datastores.backends import BY_TM_MAD
@@ -20,14 +21,14 @@ from oned.resources.vms.lifecycle.placements import Placement, Role
 from oned.resources.vms.lifecycle.run import OpenOperation
 from oned.resources.vms.model import Vm
 from oned.resources.vms.records.model import VmRecord
+from oned.resources.vms.schedules.model import ScheduledAction
 from oned.resources.vms.storage import disks, stored_files, volumes
+from oned.resources.zone.restores import definitions
 from oned.template import Vector
 
 _TRACELESS = ("poweroff", "resume", "restart", "backup")
 """Operations that leave nothing to take in: reports correct the power state."""
 
-_DISK_KEYS = ("IMAGE_ID", "SIZE", "TARGET")
-_NIC_KEYS = ("NETWORK_ID", "MAC", "IP", "IP6", "SECURITY_GROUPS")
 _DISK_FILE = re.compile(r"disk\.([0-9]{1,9})(?:\.snap/([0-9]{1,9}))?")
 
 
@@ -37,11 +38,12 @@ class Version(NamedTuple):
     vm: Vm
     placements: Sequence[Placement]
     operation: OpenOperation | None
+    schedules: Sequence[ScheduledAction] = ()
 
     @classmethod
     def of(cls, record: VmRecord) -> Self:
         """Build the version that a record describes."""
-        return cls(record.vm(), record.placements, record.operation)
+        return cls(record.vm(), record.placements, record.operation, record.schedules)
 
     @property
     def home(self) -> Placement | None:
@@ -73,7 +75,8 @@ class Version(NamedTuple):
             return False
         if self.activity in ("deploy", "adopt", "recreate", "rebuild"):
             return self.vm.lifecycle_state is State.BOOT
-        is_stored = any(place.is_stored for place in self.placements)
+        # An undeploy leaves a record before it deletes the VM's directory.
+        is_stored = self.activity != "undeploy" and any(at.is_stored for at in self.placements)
         return not is_stored or self.keeps_files_when_undeployed
 
     @property
@@ -110,45 +113,18 @@ def _site(place: Placement | None) -> tuple[int, int, str] | None:
     return place and (max(place.host_id, -1), place.ds_id, place.directory)
 
 
-def of_content(known: Version, later: Version) -> Iterator[str]:
-    """Yield how the disks, snapshots, NICs, saved memory, console and owner differ."""
-    before = _parts(known.vm)
-    after = _parts(later.vm)
+def of_definition(call: Call, known: Version, later: Version) -> Iterator[str]:
+    """Yield a clause for each part of the VM's stored definition that differs."""
+    before = definitions.parts(call, known.vm, known.schedules)
+    after = definitions.parts(call, later.vm, later.schedules)
     for name in before | after:
         if name not in before:
             yield f"it has gained {name}"
         elif name not in after:
             yield f"it has lost {name}"
         elif before[name] != after[name]:
-            yield f"{name} has changed"
-    old = known.home
-    new = later.home
-    if old and new and _site(old) == _site(new) and old.port != new.port:
-        yield "its console has another port"
-    if known.vm.uname != later.vm.uname:  # The former owner must not get the new one's data.
-        yield f"it was given to {later.vm.uname}"
-
-
-def _parts(vm: Vm) -> dict[str, object]:
-    """Map the name of each disk, NIC, PCI device, snapshot and saved memory to a value to
-    compare.
-    """
-    parts: dict[str, object] = {}
-    for disk in vm.spec.vectors("DISK"):
-        parts[f"disk {disk['DISK_ID']}"] = [disk.get(key) for key in _DISK_KEYS]
-    for nic in leased_nics(vm):
-        parts[f"NIC {nic.get('NIC_ID', nic['MAC'])}"] = [nic.get(key) for key in _NIC_KEYS]
-    for device in vm.spec.vectors("PCI"):
-        parts[f"PCI device {device.get('PCI_ID')}"] = device.get("ADDRESS")
-    for system in vm.spec.vectors("SNAPSHOT"):
-        parts[f"snapshot {system['SNAPSHOT_ID']}"] = system.get("TIME")
-    for disk_id, tree in vm.snapshots.items():
-        for snapshot in tree.snapshots:
-            is_active = tree.active == snapshot.id
-            parts[f"snapshot {snapshot.id} of disk {disk_id}"] = snapshot.date, is_active
-    if vm.lifecycle_state is State.SUSPENDED or stored_files.has_memory(vm):
-        parts["saved memory"] = True
-    return parts
+            is_owner = name == definitions.OWNER
+            yield f"it was given to {later.vm.uname}" if is_owner else f"{name} has changed"
 
 
 def of_operation(known: Version, later: Version) -> Iterator[str]:

@@ -150,14 +150,14 @@ class Future:
         """Add a copy's records, terminations and differences to ``evidence``.
 
         A copy that was restored itself gives no new record for a VM that its hosts have not
-        confirmed.
+        confirmed, and no termination for one whose end it has only presumed.
         """
         for difference in differences.ROWS.values(reader):
             self._offer(difference, difference.record.vm() if difference.record else None)
-        for (oid,) in reader.scan("SELECT oid FROM vm_pool WHERE state = ?", (_DONE,)):
-            self._offer(
-                Difference(vm=int(oid or 0), kind=Kind.ENDED, newest=stamp, is_terminated=True)
-            )
+        presumed = set(map(int, comparison.PRESUMED.keys(reader)))
+        for row in reader.scan("SELECT oid FROM vm_pool WHERE state = ?", (_DONE,)):
+            if (oid := int(row[0] or 0)) not in presumed:
+                self._offer(Difference(vm=oid, kind=Kind.ENDED, newest=stamp, is_terminated=True))
         unconfirmed = {oid for oid, _ in comparison.unconfirmed(reader)}
         builder = Builder(_reading(reader), stamp.applied)
         for (body,) in reader.scan("SELECT body FROM vm_pool WHERE state != ?", (_DONE,)):

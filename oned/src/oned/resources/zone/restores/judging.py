@@ -20,7 +20,6 @@ from oned.agent.protocol.records import Stamp
 from oned.model import comparison
 from oned.model.calls.draft import Draft
 from oned.model.calls.json_rows import JsonRows
-from oned.model.common import sealing
 from oned.model.comparison import Standing
 from oned.model.pools import xml
 from oned.model.pools.encryption import AttributeCipher
@@ -32,6 +31,7 @@ from oned.resources.vms.lifecycle import restore_guard, store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.records import building
 from oned.resources.vms.records.model import subject_of
+from oned.resources.vms.schedules.model import SCHEDULES
 from oned.resources.vms.storage import volumes
 from oned.resources.zone.restores import baseline, differences, former_ids, holds, sources
 from oned.resources.zone.restores.contrast import Version
@@ -63,11 +63,7 @@ class Judge:
 
     @cached_property
     def _cipher(self) -> AttributeCipher | None:
-        """The cipher for records: the zone's keys, or else this server's key file, or None.
-
-        The zone may have switched to that file's key after the backup.
-        """
-        return sealing.find_key(self._call) or self._call.reader.observed.key_file()
+        return sources.find_cipher(self._call)
 
     def add_later_data(self, later: Difference) -> None:
         """Merge a later database's evidence into a VM's case, and store the new verdict.
@@ -188,7 +184,8 @@ class Judge:
         if vm is None or not vm.lifecycle_state.exists:
             return None
         run = store.load(self._draft, vm)
-        return Version(vm, run.placements, run.open)
+        schedules = SCHEDULES.find(self._call.reader, vm=oid) if vm.sched_actions else []
+        return Version(vm, run.placements, run.open, schedules)
 
     def _case(self, oid: int) -> Difference:
         """Return the stored evidence about a VM. It has no reasons unless the VM differs."""

@@ -16,8 +16,10 @@ from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.json_rows import JsonRows
+from oned.model.common import sealing
 from oned.model.comparison import Open, Source, Status, host_key
 from oned.model.pools import xml
+from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import counters, rows
 from oned.model.tables.entry import Reader
 from oned.model.tables.orders import DUMMY, SSH
@@ -96,6 +98,14 @@ class Sites:
         )
 
 
+def find_cipher(call: Call) -> AttributeCipher | None:
+    """Return the cipher for what sources keep: the zone's keys, or else this server's key file.
+
+    The zone may have switched to that file's key after the backup.
+    """
+    return sealing.find_key(call) or call.reader.observed.key_file()
+
+
 def begin(draft: Draft, later_hosts: Iterable[Source]) -> bool:
     """Store every source as awaited, discarding earlier progress. Return True if there is any.
 
@@ -131,15 +141,22 @@ def _await(draft: Draft, source: Source) -> None:
 def await_unregistered(draft: Draft, source: Source) -> None:
     """Store a source that the database lacks as awaited, unless it is listed or compared already.
 
-    This reopens the comparison. A host is also marked so that the zone checks, before it connects,
-    that no other copy of the zone controls that host.
+    A hypervisor replaces a storage host of its name, whose survey leaves out guests. This reopens
+    the comparison. A host is also marked so that the zone checks, before it connects, that no other
+    copy of the zone controls that host.
     """
     key = host_key(source.name)
-    if comparison.SOURCES.drafted(draft, key) or COMPARED.drafted(draft, key):
+    former = comparison.SOURCES.drafted(draft, key) or COMPARED.drafted(draft, key)
+    if former and not _outranks(source, former):
         return
     _await(draft, replace(source, host_id=-1, cluster_id=-1, is_registered=False))
     if not source.is_shared:
         copies.ask_first(draft, source.name)
+
+
+def _outranks(source: Source | None, other: Source) -> bool:
+    """Return True if ``source`` is a hypervisor, and ``other`` of the same name is not."""
+    return source is not None and bool(source.hypervisor) and not other.hypervisor
 
 
 def await_hosts_of(draft: Draft, record: VmRecord) -> None:
@@ -149,6 +166,13 @@ def await_hosts_of(draft: Draft, record: VmRecord) -> None:
         if place.hostname and place.vm_mad != DUMMY and not is_known:
             hypervisor = "" if place.is_stored else place.vm_mad
             await_unregistered(draft, Source(place.hostname, hypervisor))
+
+
+def await_hosts(call: Call, hosts: Iterable[Source]) -> None:
+    """Store as awaited these hosts, which the database lacks, unless they are known already."""
+    with Draft(call) as draft:
+        for host in hosts:
+            await_unregistered(draft, host)
 
 
 def await_mounts(call: Call, host: str, paths: Iterable[str]) -> None:
@@ -183,6 +207,9 @@ def follow_zone(call: Call, sites: Sites) -> None:
                 comparison.SOURCES.put(draft, host_key(name), None)
                 COMPARED.put(draft, host_key(name), None)
         for name, source in sites.sources.items():
+            known = listed.get(name) or compared.get(name)
+            if known and not known.is_registered and _outranks(known, source):
+                continue
             if former := listed.get(name) or by_id.get(source.host_id):
                 status = former.status
                 if status is Status.AWAITED and fences.is_off(call.reader, source.host_id):
@@ -200,6 +227,8 @@ def note_error(call: Call, name: str, error: str) -> None:
 
 
 def note_compared(draft: Draft, source: Source) -> None:
-    """Store a source as compared, so that it is no longer awaited."""
-    comparison.SOURCES.put(draft, host_key(source.name), None)
-    COMPARED.put(draft, host_key(source.name), source)
+    """Store a source as compared, unless it has turned out to be a hypervisor since its survey."""
+    key = host_key(source.name)
+    if not _outranks(comparison.SOURCES.drafted(draft, key), source):
+        comparison.SOURCES.put(draft, key, None)
+        COMPARED.put(draft, key, source)

@@ -8,16 +8,18 @@ means that the VM agrees. A VM's *home* is its main placement.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from copy import copy
 
 from msgspec.structs import replace
 
-from oned.model import activation
+from oned.model import activation, comparison
 from oned.model.calls.draft import Draft
 from oned.model.comparison import Standing
 from oned.resources.hosts.records import LEFTOVERS
 from oned.resources.vms.lifecycle import store
 from oned.resources.vms.model import Vm
-from oned.resources.zone.restores import baseline, contrast
+from oned.resources.vms.records.model import subject_of
+from oned.resources.zone.restores import baseline, contrast, holds
 from oned.resources.zone.restores.contrast import Version
 from oned.resources.zone.restores.differences import Difference, Kind
 from oned.resources.zone.restores.sightings import Sighting, is_detached
@@ -50,7 +52,7 @@ class Verdicts:
             is_own = known.operation and known.operation.id > self._baseline.last_operation > -1
             restored = known._replace(operation=None) if is_own else known
             moves += contrast.of_place(known, expected)
-            changes += contrast.of_content(known, expected)
+            changes += contrast.of_definition(self._call, _unlocked(known, case), expected)
             steps += contrast.of_operation(restored, expected)
         elif (target := known.storing_to) and case.standing is Standing.UNSEEN:
             if any(sighting.directory_of(target) for sighting in case.sightings):
@@ -77,14 +79,18 @@ class Verdicts:
         """Return the case with its kind and reasons, for a VM that the database lacks or has as
         ended.
 
-        A record does not bring an ended VM back.
+        A record brings an ended VM back only if that end was presumed.
         """
         ended = self._call.peek(Vm, case.vm)
-        if case.record and ended is None:
+        is_presumed = comparison.PRESUMED.get(self._call.reader, case.vm)
+        if case.record and (
+            ended is None or (is_presumed and case.record.subject == subject_of(ended))
+        ):
             expected = Version.of(case.record)
             strays = self._strays(case, expected, is_found=False)
             conflicts = (*strays, *self._surprises(case, expected))
-            reasons = ("it was created later", *conflicts)
+            cause = "a reclaim has ended it, but it exists" if ended else "it was created later"
+            reasons = (cause, *conflicts)
             return replace(case, kind=Kind.LATER, reasons=reasons, conflicts=conflicts)
         has_ended = ended is not None or case.newest is not None
         places = store.load(self._draft, ended).placements if ended else []
@@ -145,3 +151,12 @@ class Verdicts:
         """
         is_expected = sighting.domain is None or any(map(sighting.is_on, expected.placements))
         return not (is_expected or self._is_leftover(expected.vm.oid, sighting))
+
+
+def _unlocked(known: Version, case: Difference) -> Version:
+    """Return the database's version with its user's own lock in place of the restore's."""
+    if not holds.is_locked(known.vm):
+        return known
+    vm = copy(known.vm)
+    vm.lock = case.former_lock
+    return known._replace(vm=vm)
