@@ -75,8 +75,7 @@ class Version(NamedTuple):
             return False
         if self.activity in ("deploy", "adopt", "recreate", "rebuild"):
             return self.vm.lifecycle_state is State.BOOT
-        # An undeploy leaves a record before it deletes the VM's directory.
-        is_stored = self.activity != "undeploy" and any(at.is_stored for at in self.placements)
+        is_stored = any(place.is_stored for place in self.placements)
         return not is_stored or self.keeps_files_when_undeployed
 
     @property

@@ -172,10 +172,13 @@ class Judge:
     def _was_succeeded(self, case: Difference, expected: Version) -> bool:
         """Return True if a VM has no record or sighting, and has evidently ended.
 
-        Either it is listed as ended, or another VM has its address or persistent image.
+        Either it is listed as ended, or another VM has its address or persistent image, or it was
+        being undeployed, which would have left a record before it deleted the VM's directory.
         """
         if case.record or case.sightings:
             return False
+        if expected.activity == "undeploy":
+            return True
         return case.kind is Kind.ENDED or bool(restore_guard.passed_on(self._call, expected.vm))
 
     def _version(self, oid: int) -> Version | None:
