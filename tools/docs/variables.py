@@ -66,8 +66,8 @@ SECTIONS = {
 
 SERVER_DEFAULTS = {
     "ONED_SERVER_NAME": (
-        "the zone's entry for a numeric `SERVER_ID`, the only certificate in `PEER/DIRECTORY`, "
-        "or the host name"
+        "the only certificate in `PEER/DIRECTORY`, or the host name. Unless that certificate is a "
+        "member's, the zone's entry for a numeric `SERVER_ID` comes first"
     ),
     "ONED_SERVER_ENDPOINT": (
         "`http://<name>:<PORT>/RPC2`, or `https:` with `API_TLS`; `oned setup` uses the address "

@@ -90,8 +90,7 @@ def test_a_restore_on_a_member_does_not_advise_adding_it(zone):
     assert "server-add" not in Server(zone).restore("server-0")
 
 
-def test_a_wrong_server_id_can_be_corrected(zone):
-    """The restored database took the wrong id, and was then refused with the right one."""
+def test_a_restored_database_with_a_wrong_server_id_joins_anyway(zone):
     first, second = zone.listed()
     zone.client(first).zone.delserver(0, second["id"])
     server = Server(zone)
@@ -99,8 +98,22 @@ def test_a_wrong_server_id_can_be_corrected(zone):
     server.managed.register(server.name)
     server.set_id(7)
     server.start()
-    wait_until(lambda: "set SERVER_ID" in server.files.log.read_text(), "advised", SECONDS)
-    zone.kill(zone.listed()[1])
-    server.set_id(second["id"] + 1)
+    server.managed.wait_until_voter(server.name)
+
+
+def test_a_server_that_is_added_again_votes_with_any_number_in_its_settings(zone):
+    """With its former ID it was told to set the new one, and with that it refused to start."""
+    first, second = zone.listed()
+    server = Server(zone)
+    server.set_id(second["id"])
     server.start()
     server.managed.wait_until_voter(server.name)
+    zone.client(first).zone.delserver(0, second["id"])
+    server.managed.register(server.name)
+    server.managed.wait_until_voter(server.name)
+    for number in (second["id"], second["id"] + 1, first["id"]):
+        zone.kill(zone.listed()[1])
+        server.set_id(number)
+        server.start()
+        wait_until(lambda: (zone.status(second) or {}).get("serving"), "it serves", SECONDS)
+        assert zone.status(second)["server_id"] == second["id"] + 1

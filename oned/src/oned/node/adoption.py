@@ -18,7 +18,7 @@ from oned.node.replica import Replica
 from oned.node.server_status import ServerStatus
 from oned.node.transport.codec import Adopt
 from oned.node.transport.links import Link
-from oned.raft.types import HardState, ServerId
+from oned.raft.types import HardState
 
 _log = structlog.get_logger()
 
@@ -27,7 +27,6 @@ class Adoption:
     """Handles the leader's ``Adopt`` frame: see ``membership``.
 
     Args:
-        fixed_id: the SERVER_ID set in oned.conf, if any.
         restart: rebuilds the Raft core from the database.
         replace: moves the database aside and creates an empty one.
     """
@@ -39,7 +38,6 @@ class Adoption:
         *,
         commits: GroupCommit,
         lineage: Lineage,
-        fixed_id: ServerId | None,
         restart: Callable[[], None],
         replace: Callable[[ForeignDatabase], None],
     ) -> None:
@@ -47,7 +45,6 @@ class Adoption:
         self._status = status
         self._commits = commits
         self._lineage = lineage
-        self._fixed_id = fixed_id
         self._restart = restart
         self._replace = replace
         self._declined: Link | None = None
@@ -56,11 +53,9 @@ class Adoption:
         """Store the server ID that the frame assigns, or discard the database if it says so.
 
         An outdated frame is ignored, as is one that does not come from the leader that it names. No
-        ID is stored while the database is unusable. An ID that conflicts with oned.conf, or cannot
-        be stored, is logged as an error.
+        ID is stored while the database is unusable. A failure to store it is logged as an error.
         """
         state = self._replica.store.state
-        fixed = self._fixed_id
         if link.hello is None or link.hello.server_id != adopt.leader:
             return
         if adopt.discard:
@@ -69,13 +64,6 @@ class Adoption:
         if self._status.trouble is not None:
             return
         if adopt.term < self._replica.core.term or state.server_id == adopt.server_id:
-            return
-        if fixed is not None and fixed != adopt.server_id:
-            _log.error(
-                "the zone knows this server by another id: set SERVER_ID to it in oned.conf",
-                zone_says=adopt.server_id,
-                configured=fixed,
-            )
             return
         try:
             await self._take(adopt)

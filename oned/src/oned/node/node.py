@@ -204,7 +204,6 @@ class Node:
             self._status,
             commits=self.commits,
             lineage=self.lineage,
-            fixed_id=self.settings.fixed_id,
             restart=self.restart,
             replace=self._recovery.replace,
         )

@@ -23,6 +23,7 @@ class Settings:
     purge_interval: float
     solo: bool
     fixed_id: ServerId | None
+    """Unused, because a server takes the ID that its leader assigns. Earlier releases need it."""
     name: str
     latest_level: int = LATEST
     """The highest level that this server supports. Only simulated servers use a lower one."""

@@ -43,7 +43,7 @@ from oned.net import resolver, tls
 from oned.node import Metrics, Node, Observers, Settings
 from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
-from oned.raft.types import ServerId, Term
+from oned.raft.types import Term
 from oned.server import (
     admin_reset,
     cloud_assembly,
@@ -135,7 +135,6 @@ class Parts:
 def node_settings(config: Config, environment: Environment) -> Settings:
     """Return the node's Raft and log settings, from oned.conf and the environment."""
     raft = config.raft
-    wanted = config.federation.server_id
     return Settings(
         options=Options(
             election_timeout=raft.election_timeout_ms / 1000,
@@ -146,7 +145,7 @@ def node_settings(config: Config, environment: Environment) -> Settings:
         purge_interval=raft.log_purge_timeout_seconds,
         digest_pass_seconds=raft.corruption_check_seconds,
         solo=config.federation.solo,
-        fixed_id=None if wanted == "AUTO" else ServerId(wanted),
+        fixed_id=None,
         name=environment.server_name,
         config=config,
     )

@@ -157,7 +157,9 @@ def settle_identity(
                 name=environment.server_name,
             )
         return
-    server_id = identity.server_id(Owner.of(store), config.federation.server_id, zone_uuid)
+    server_id = identity.server_id(
+        Owner.of(store), config.federation.server_id, zone_uuid, environment.server_name
+    )
     if zone_uuid is not None and (state.zone_uuid, state.server_id) != (zone_uuid, server_id):
         # The database was created solo, or is a copy that no leader has adopted under its former
         # ID.

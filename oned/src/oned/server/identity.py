@@ -57,13 +57,17 @@ class Owner(NamedTuple):
         return "" if member is None else member.name
 
 
-def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None) -> ServerId:
+def server_id(
+    owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None, name: str = ""
+) -> ServerId:
     """Return the ID with which this server may start on a database that holds a zone.
 
     Args:
         owner: the database's identity.
-        wanted: SERVER_ID in oned.conf.
+        wanted: SERVER_ID in oned.conf. A number counts only while the database does not know this
+            server, and only until a leader assigns an ID.
         zone_uuid: the zone in this server's certificate; None for a solo server.
+        name: the name in that certificate.
 
     Raises:
         ForeignDatabase: it is not this server's.
@@ -85,13 +89,9 @@ def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None
             )
         return state.server_id
     member = owner.configuration.get(state.server_id)
-    is_granted = member is not None and member.disk == state.disk
-    if state.zone_uuid and is_granted and state.server_id != wanted:
-        raise ForeignDatabase(
-            f"the database is of server {state.server_id}, oned.conf says {wanted}.\n"
-            f"{pki.JOIN_ADVICE}"
-        )
-    return ServerId(wanted)
+    if not (state.zone_uuid and member and member.disk == state.disk):
+        member = owner.configuration.named(name)
+    return member.server_id if member else ServerId(wanted)
 
 
 def _refuse_solo_start(owner: Owner) -> None:
@@ -114,26 +114,26 @@ def _refuse_solo_start(owner: Owner) -> None:
 def named(config: Config, environment: Environment) -> Environment:
     """Return the environment with this server's name in its zone, which may not be the host name.
 
-    The name is ONED_SERVER_NAME if that differs from the host name, else that of the member with
-    SERVER_ID in the database, else that of the only server certificate with a key in the peer
-    directory. Without any of these, or for a solo server, the environment is unchanged.
+    The name is ONED_SERVER_NAME if that differs from the host name, else that of the only server
+    certificate with a key in the peer directory. Unless that is a member's, the member with the
+    number in SERVER_ID comes first. Without any of these, or for a solo server, the environment is
+    unchanged.
     """
     if config.federation.solo or environment.server_name != socket.gethostname():
         return environment
-    owner = None
-    wanted = config.federation.server_id
-    with contextlib.suppress(StorageError):  # reported or repaired when it is opened
-        owner = read(environment.var / "one.db")
-    if owner is not None and wanted != "AUTO":
-        member = owner.configuration.get(ServerId(wanted))
-        if member is not None:
-            return replace(environment, server_name=member.name)
     directory = config.peer.directory
     pairs = [path for path in directory.glob("*.crt") if path.with_suffix(".key").exists()]
     names = [path.stem for path in pairs if path.name != pki.AUTHORITY_CERTIFICATE]
-    if len(names) == 1:
-        return replace(environment, server_name=names[0])
-    return environment
+    name = names[0] if len(names) == 1 else environment.server_name
+    known = Configuration()
+    with contextlib.suppress(StorageError):  # reported or repaired when it is opened
+        if owner := read(environment.var / "one.db"):
+            known = owner.configuration
+    wanted = config.federation.server_id
+    numbered = None if wanted == "AUTO" else known.get(ServerId(wanted))
+    if numbered and not (len(names) == 1 and known.named(name)):
+        name = numbered.name
+    return replace(environment, server_name=name)
 
 
 def check(config: Config, environment: Environment) -> None:
@@ -164,7 +164,7 @@ def check(config: Config, environment: Environment) -> None:
     except DatabaseFailed:
         return  # the server will retry
     if owner is not None:
-        server_id(owner, config.federation.server_id, zone_uuid)
+        server_id(owner, config.federation.server_id, zone_uuid, environment.server_name)
         if config.federation.mode == "SLAVE" or config.federation.zone_id:  # Others fit every zone.
             with frozen(path) as tables:
                 stored_settings.check_zone_id(config, tables)

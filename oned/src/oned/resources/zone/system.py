@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 
 from oned.config import driver_defaults
-from oned.config.kinds import AUTO
 from oned.config.published import fit_to_schema
 from oned.constants import OPENNEBULA_VERSION
 from oned.model.access.callers import ONEADMIN
@@ -48,7 +47,7 @@ def _config(call: Call) -> str:
         if attribute.name not in call.config.attributes:
             template.add(attribute.name, attribute.value)
     federation = dict(template.vector("FEDERATION") or {})
-    if call.config.federation.server_id == AUTO:
+    if not call.config.federation.solo:
         federation["SERVER_ID"] = str(call.servers.status().server_id)
     if (own := call.membership).epoch or own.zone_id:
         # Clients take the zone's ID and role from here, whatever oned.conf says.
