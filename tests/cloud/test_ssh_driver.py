@@ -23,7 +23,7 @@ from oned.controller.drivers.interface import Connection, TokenRejected, Unreach
 from oned.controller.drivers.ssh import connection, launch, ping_budget
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.net.pki import ssh
-from oned.resources.zone.restores import original
+from oned.resources.zone.restores import original, testimony
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
@@ -174,7 +174,7 @@ async def test_a_restored_zone_sees_the_leader_of_a_host_that_gets_no_pings(
     reports = leader.reports(hypervisor="qemu", datastores="/var/tmp", interval_seconds=600)
     await anext(reports)
     await asyncio.sleep(2 * connection.PING_SECONDS)
-    assert original.signs_of_host(host.name, await driver.run_script(host.name, original.SCRIPT))
+    assert original.signs_of_host(host.name, await driver.run_script(host.name, testimony.SCRIPT))
 
 
 async def test_another_version_runs_beside_this_one_and_exits_when_its_leader_is_silent(

@@ -48,6 +48,7 @@ SUCCESSORS = {
     "oned.resources.usage.accounting.repair": "oned.compat.accounting",
     "oned.resources.vms.leniency": "oned.resources.vms.definition.spec",
     "oned.resources.vms.rbd": "oned.compat.storage",
+    "oned.server.reverts.hosts": "oned.controller.witnesses",
     "oned.state": "",
     "oned.state.documents": "oned.resources.documents",
 }

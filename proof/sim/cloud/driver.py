@@ -15,7 +15,7 @@ from oned.agent.errors import AgentError, Stale, TakenOver
 from oned.agent.protocol import Order, Query, Report, Result, Token
 from oned.agent.protocol.wire import Successor
 from oned.controller.drivers.interface import NoAnswer, Silent, TokenRejected, Unreachable
-from oned.resources.zone.restores import original
+from oned.resources.zone.restores import testimony
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.judge import JOB, Job, Judge
 from proof.sim.cloud.system import SimSystem
@@ -80,7 +80,7 @@ class SimDriver:
 
     async def shell(self, host: str, script: str) -> str:
         """Tell a restored zone that no other leader is connected to a host."""
-        assert script == original.SCRIPT, "no other script is simulated"
+        assert script == testimony.SCRIPT, "no other script is simulated"
         await self._dial(host, SILENT_SECONDS - 1)
         return "end\n"
 

@@ -8,12 +8,14 @@ import pytest
 
 from oned.controller import activator
 from oned.controller.drivers.interface import Unreachable
+from oned.controller.witnesses import AskingDriver, Witnesses
 from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.tables import zone_history
 from oned.resources.hooks.queue import QUEUE
 from oned.resources.zone.restores import copies
 
+TOKEN = {"history": "", "term": 1}
 OLD = "http://old.invalid:2633/RPC2"
 HOOK = "NAME=h TYPE=api CALL=one.group.allocate COMMAND=x"
 
@@ -112,11 +114,11 @@ async def test_a_copy_of_a_copy_that_is_kept_inactive_asks_nobody(world, server,
 async def test_a_host_that_answers_late_is_asked_first(world, server, output, taken):
     del world.hosts["node1"]
     assert await settled(server) is Phase.ACTIVE
-    driver = activator.AskingFirst(world, world.shell, server.changes)
+    driver = AskingDriver(Witnesses(None, server.changes, world.shell), world)
     with pytest.raises(Unreachable, match="No route"):
-        await driver.connect("node1", None)
+        await driver.connect("node1", TOKEN)
     world.hosts["node1"] = output
-    await asyncio.gather(driver.connect("node1", None), return_exceptions=True)
+    await asyncio.gather(driver.connect("node1", TOKEN), return_exceptions=True)
     assert world.taken == taken
     assert server.changes.services.phase is (Phase.ACTIVE if taken else Phase.INACTIVE)
     assert server.changes.read(copies.is_unasked, "node1") is not bool(taken)
@@ -126,12 +128,12 @@ async def test_force_takes_the_hosts_from_a_live_original(world, server, typed):
     del world.hosts["node1"]
     await settled(server)
     world.hosts["node1"] = "leader 192.0.2.7"
-    driver = activator.AskingFirst(world, world.shell, server.changes)
+    driver = AskingDriver(Witnesses(None, server.changes, world.shell), world)
     with pytest.raises(Unreachable, match="connected to a leader"):
-        await driver.connect("node1", None)
+        await driver.connect("node1", TOKEN)
     assert "is a copy" in (await typed("onezone", "activate", 0, "--skip", "node1"))[2]
     assert (await typed("onezone", "activate", 0, "--force"))[0] == 0
-    await driver.connect("node1", None)
+    await driver.connect("node1", TOKEN)
     assert world.taken == ["node1"]
 
 

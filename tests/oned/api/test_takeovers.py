@@ -7,6 +7,7 @@ import pytest
 
 from oned.controller import Controller, activator
 from oned.controller.drivers.interface import TokenRejected, Unreachable
+from oned.controller.witnesses import AskingDriver, Witnesses
 from oned.model import activation, takeover
 from oned.model.activation import Phase
 from oned.model.tables import levels
@@ -29,8 +30,10 @@ def connect(server):
                 successor = refusal if isinstance(refusal, dict) else None
                 raise TokenRejected(f"{host}: {refusal}", successor=successor)
 
-        driver = activator.AskingFirst(SimpleNamespace(connect=answer), None, server.changes)
-        (found,) = await asyncio.gather(driver.connect(host, None), return_exceptions=True)
+        driver = AskingDriver(
+            Witnesses(None, server.changes, None), SimpleNamespace(connect=answer)
+        )
+        (found,) = await asyncio.gather(driver.connect(host, {"term": 1}), return_exceptions=True)
         assert isinstance(found, TokenRejected) if refusal else found is None
 
     return run

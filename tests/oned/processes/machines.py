@@ -12,6 +12,8 @@ from pathlib import Path
 
 from lab.processes import free_ports
 from oned.cli.server.local_server import read_status
+from oned.storage.archive import local_log
+from oned.storage.archive.files import Archive
 
 SECONDS = 60
 PROGRAMS = Path(sys.executable).parent
@@ -59,8 +61,19 @@ class Machine:
         config = ("-c", self.config) if program in ("oned", "onedb") else ()
         return run(program, *arguments, *config, environment=self._environment, code=code)
 
+    def put_directory(self, source: Path) -> None:
+        """Replace the stopped server's state directory with a copy of ``source``."""
+        new = shutil.copytree(source, self.var.with_name("new"))
+        shutil.rmtree(self.var)
+        new.rename(self.var)
+
     def phase(self) -> str | None:
         return (read_status(self._admin) or {}).get("activation")
+
+    def is_archived(self) -> bool:
+        histories = Archive(str(self.archive)).histories()
+        with local_log.opened(self.var / "one.db") as log:
+            return any(run.end.at == log.applied for it in histories for run in it.windows)
 
     def wait_until_at_work(self) -> None:
         until(lambda: self.hooked.exists() and any(self.archive.iterdir()), "hook and archive")

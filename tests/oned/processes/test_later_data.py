@@ -7,8 +7,6 @@ import xmlrpc.client
 
 import pytest
 
-from oned.storage.archive import local_log
-from oned.storage.archive.files import Archive
 from tests.oned.processes.machines import Machine, until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
@@ -23,14 +21,6 @@ def call(machine: Machine, method: str, *arguments: object):
     return answer
 
 
-def is_archived(machine: Machine) -> bool:
-    windows = [
-        run for history in Archive(str(machine.archive)).histories() for run in history.windows
-    ]
-    with local_log.opened(machine.var / "one.db") as log:
-        return any(run.end.at == log.applied for run in windows)
-
-
 def test_each_way_to_restore_reads_the_later_data(tmp_path):
     lost, empty = Machine(tmp_path / "lost"), Machine(tmp_path / "empty")
     backup = tmp_path / "zone.bck"
@@ -39,7 +29,7 @@ def test_each_way_to_restore_reads_the_later_data(tmp_path):
         call(lost, "host.allocate", "node", "dummy", "dummy", -1)
         lost.run("onedb", "backup", backup)
         call(lost, "vm.allocate", "NAME=latecomer CPU=1 MEMORY=16", True)
-        until(lambda: is_archived(lost), "the VM is archived")
+        until(lost.is_archived, "the VM is archived")
     for history in list(lost.archive.iterdir()):
         shutil.move(history, empty.archive)
     assert "is newer" in empty.run("onedb", "restore", backup, "--first-server", "--force")

@@ -30,3 +30,5 @@ def test_a_restart_is_no_copy_but_another_machine_is(tmp_path, monkeypatch, cont
     assert [start(), start(), start()] == [Phase.ACTIVE] * 3
     machine.write_text("fedcba9876543210\n")
     assert start() is Phase.ASKING
+    with closing(Store(environment.var / "one.db")) as store:
+        assert activation.moved_from(store)

@@ -10,6 +10,7 @@ addresses       the same for the floating IP
 storage         the same for storage backends
 accounting      the same for the repair of accounting records
 federation      the same for the list of tables that federated zones do not share
+hosts           the same for asking a host before its first use
 restored_guests the same for the protection of unknown guests after a restore
 zombies         the loop that called ``restored_guests``
 finder          the import hook that serves both tables

@@ -465,6 +465,7 @@ MODULES = {
     "oned.resources.zones": "oned.resources.zone.zones",
     "oned.schema": "oned.storage.schema",
     "oned.server.enrolment.first": "oned.server.enrolment.first_server",
+    "oned.server.reverts.hosts": "oned.controller.witnesses",
     "oned.services": "oned.server.service_files",
     "oned.sources": "oned.clock_and_rng",
     "oned.state": "",

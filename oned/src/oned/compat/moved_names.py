@@ -336,6 +336,10 @@ NAMES = {
     "oned.resources.zone.restores.reservations:release_ports": (
         "oned.compat.restored_guests:release_ports"
     ),
+    "oned.controller.activator:AskingFirst": "oned.compat.hosts:asking_first",
+    "oned.controller.witnesses:MarkingDriver": "oned.controller.witnesses:AskingDriver",
+    "oned.resources.zone.restores.original:SCRIPT": "oned.resources.zone.restores.testimony:SCRIPT",
+    "oned.resources.zone.restores.reverts:SCRIPT": "oned.compat.hosts:TOKEN_SCRIPT",
     "oned.server.restoring:HISTORIES_READ": "oned.server.later_data:HISTORIES_READ",
     "oned.server.daemon:FIRST_NEWS": "oned.server.stopping:FIRST_NEWS",
     "oned.server.daemon:OPEN_PAUSE_SECONDS": "oned.server.database:OPEN_PAUSE_SECONDS",

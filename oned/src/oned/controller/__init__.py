@@ -18,7 +18,7 @@ Begin with ``controller``, which starts the loops as ``tasks`` in each term. ``s
 - placement: ``scheduler``, ``rescheduler``, ``planner``
 - queued work: ``backups``, ``scheduled_actions``, ``guest_commands``, ``network_updater``,
   ``hook_runner``, ``records``
-- after an import or a restore: ``activator``, ``comparer``, ``backup_survey``
+- after an import or a restore: ``activator``, ``witnesses``, ``comparer``, ``backup_survey``
 - the zone: ``data_migrations``, ``retention``, ``leap_recorder``, ``markets``, ``metrics``
 """
 

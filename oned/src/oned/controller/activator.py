@@ -19,9 +19,10 @@ import structlog
 
 from oned.agent.errors import Failed
 from oned.agent.formats import nftables
-from oned.agent.protocol import Query, Result, Token
+from oned.agent.protocol import Query, Result
 from oned.agent.protocol.rulesets import Ruleset
-from oned.controller.drivers.interface import Connection, Driver, TokenRejected, Unreachable
+from oned.controller.drivers.interface import Unreachable
+from oned.controller.witnesses import SURVEY_SECONDS, Shell, run_scripts
 from oned.errors import OnedError, describe
 from oned.model import activation, takeover
 from oned.model.activation import Phase
@@ -29,14 +30,8 @@ from oned.resources.zone.activation import batches
 from oned.resources.zone.restores import copies, original, takeovers
 from oned.transactions.changes import Changes
 
-Shell: TypeAlias = Callable[[str, str], Awaitable[str]]
-"""Runs a script on a machine, and returns its output or raises ``Unreachable``."""
-
 Probe: TypeAlias = Callable[[str], Awaitable[original.Answer | None]]
 """Asks the server at an XML-RPC URL for its history. Returns None if no server answers."""
-
-SURVEY_SECONDS = 25
-"""The timeout of a survey's script, shorter than the command line's. It grows with TIMEOUTS/SSH."""
 
 CONFIRM_SECONDS = 5.0
 """The pause between two requests to a zone that, according to a host, has taken over."""
@@ -69,23 +64,15 @@ async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: fl
     """
     arguments = cast("dict[str, Any]", query)
     endpoints = arguments.get("endpoints", ())
-    outputs: dict[str, str] = {}
-    errors: dict[str, str] = {}
-
-    async def ask(host: str, script: str) -> None:
-        """Run one script, and add its output to ``outputs``, or its failure to ``errors``."""
-        if ruleset := arguments.get("rulesets", {}).get(host):
-            script = _rules(ruleset) + script
-        try:
-            async with asyncio.timeout(SURVEY_SECONDS * factor):
-                outputs[host] = await shell(host, script)
-        except (Unreachable, TimeoutError) as error:
-            errors[host] = str(error) or f"{host} does not answer, or one of its mounts hangs."
-
-    answers, _ = await asyncio.gather(
+    scripts = dict(arguments["scripts"])
+    for host, ruleset in arguments.get("rulesets", {}).items():
+        if ruleset and host in scripts:
+            scripts[host] = _rules(ruleset) + scripts[host]
+    answers, (outputs, failures) = await asyncio.gather(
         asyncio.gather(*map(probe, endpoints)),
-        asyncio.gather(*(ask(*each) for each in arguments["scripts"].items())),
+        run_scripts(shell, scripts, SURVEY_SECONDS * factor),
     )
+    errors = {host: str(error) for host, error in failures.items()}
     servers = {url: answer for url, answer in zip(endpoints, answers, strict=True) if answer}
     return Result(
         outcome="done", details={"outputs": outputs, "errors": errors, "servers": servers}
@@ -126,65 +113,6 @@ async def confirm_takeover(changes: Changes) -> None:
     while takeover.is_reported(database.reader):
         await changes.decide(takeovers.ask_successor)
         await asyncio.sleep(CONFIRM_SECONDS)
-
-
-class AskingFirst:
-    """A ``Driver`` wrapper that keeps a copied zone off the hosts that its original controls.
-
-    Otherwise the copy would take over a host that merely answered the survey late. In any zone, the
-    wrapper also stores a host's report that a restored zone or a standby has taken over.
-    """
-
-    def __init__(self, driver: Driver, shell: Shell, changes: Changes) -> None:
-        """Wrap ``driver``. ``shell`` runs the script that detects another leader on a host."""
-        self._driver = driver
-        self._shell = shell
-        self._changes = changes
-
-    async def prepare(self) -> None:
-        """Let the wrapped driver load what its connections need."""
-        await self._driver.prepare()
-
-    async def connect(self, host: str, token: Token) -> Connection:
-        """Connect to a host. A copy first checks, once, that no other leader is connected to it.
-
-        If the host rejects the token and names a successor zone, that report is stored before
-        ``TokenRejected`` is raised. If it accepts the token, its earlier report is deleted.
-        """
-        if self._changes.read(copies.is_unasked, host):
-            await self._ask(host)
-        try:
-            connection = await self._driver.connect(host, token)
-        except TokenRejected as error:
-            if successor := error.successor:
-                await self._changes.decide(takeovers.note_refusal, host, successor)
-            raise
-        try:
-            if self._changes.read(takeovers.has_refused, host):
-                await self._changes.decide(takeovers.withdraw, host)
-        except BaseException:
-            connection.close()
-            raise
-        return connection
-
-    async def _ask(self, host: str) -> None:
-        """Check whether another leader is connected to a host, and store the answer.
-
-        Raises:
-            Unreachable: the host gave no answer, or it has another leader. In the second case the
-                zone is made inactive.
-        """
-        factor = self._changes.services.config.timeouts.factor("ssh")
-        try:
-            async with asyncio.timeout(SURVEY_SECONDS * factor):
-                signs = original.signs_of_host(host, await self._shell(host, original.SCRIPT))
-        except TimeoutError:
-            signs = None
-        if signs is None:
-            raise Unreachable(f"{host} does not say whether another leader is connected to it")
-        await self._changes.decide(copies.note_answer, host, signs)
-        if signs:
-            raise Unreachable(signs[0])
 
 
 async def run(changes: Changes) -> None:

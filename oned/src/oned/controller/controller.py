@@ -46,6 +46,7 @@ from oned.controller.scheduled_actions import Timetable
 from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
+from oned.controller.witnesses import AskingDriver, Shell, Witnesses
 from oned.errors import NotLeader
 from oned.model import comparison, takeover
 from oned.model.activation import SURVEY, Phase
@@ -323,19 +324,21 @@ class Controller:
         changes: Changes,
         drivers: Mapping[str, Driver],
         execute: Execute = no_commands,
-        shell: activator.Shell = activator.no_shell,
+        shell: Shell = activator.no_shell,
         probe: activator.Probe = activator.no_probe,
         *,
         endpoint: str = "",
         checks_hosts: bool = False,
         host_probe: HostProbe | None = None,
         scan: Callable[[str, bool], Awaitable[Result]] | None = None,
+        witnesses: Witnesses | None = None,
     ) -> None:
         """Set up the controller, and register it in ``changes`` as the handler of queries to hosts.
 
         ``execute`` runs the commands of hooks. ``shell`` and ``probe`` inspect hosts and other
         servers before a zone is activated. Without ``checks_hosts``, a host's setup is checked only
-        on request. ``scan`` fetches the SSH keys of the zone and of a machine.
+        on request. ``scan`` fetches the SSH keys of the zone and of a machine. Only with
+        ``witnesses`` do orders carry marks.
         """
         self._scan = scan
         self._checks_hosts = checks_hosts
@@ -347,8 +350,9 @@ class Controller:
         self._endpoint = endpoint
         self._changes = changes
         self._services = changes.services
+        witnesses = witnesses or Witnesses(None, changes, shell)
         self._drivers = {
-            name: activator.AskingFirst(driver, shell, changes) if name == SSH else driver
+            name: AskingDriver(witnesses, driver) if name == SSH else driver
             for name, driver in drivers.items()
         }
         self._execute = execute

@@ -10,6 +10,7 @@ from enum import StrEnum
 
 import msgspec
 
+from oned.agent.protocol.records import Stamp
 from oned.model import standby
 from oned.model.calls import compat
 from oned.model.calls.failures import Code, Failure, action_error, transient
@@ -68,12 +69,15 @@ class Copy(msgspec.Struct, frozen=True, kw_only=True):
         endpoints: the XML-RPC URLs of the original.
         reason: why it is inactive.
         reason_code: the ``ReasonCode`` of that, or "". It is unset below ``reason_codes.LEVEL``.
+        moved_from: where the database stood when its directory was found in another place. It is
+            set while the zone counts as only moved, and so has taken no precautions of a restore.
     """
 
     phase: Phase = Phase.ASKING
     endpoints: tuple[str, ...] = ()
     reason: str = ""
     reason_code: str | msgspec.UnsetType = msgspec.UNSET
+    moved_from: Stamp | msgspec.UnsetType = msgspec.UNSET
 
     def row(self) -> attributes.Attribute:
         """Encode the copy's state as its row in ``system_attributes``."""
@@ -96,6 +100,12 @@ def read_copy(reader: Reader) -> Copy | None:
     """Return the activation state of a restored or copied zone, or None for any other zone."""
     body = attributes.read(reader, COPY)
     return None if body is None else msgspec.json.decode(body, type=Copy)
+
+
+def moved_from(reader: Reader) -> Stamp | None:
+    """Return where the database stood when it was moved; None unless it counts as only moved."""
+    copy = read_copy(reader)
+    return None if copy is None or copy.moved_from is msgspec.UNSET else copy.moved_from
 
 
 def inactive_copy(reader: Reader) -> Copy | None:

@@ -11,13 +11,13 @@ from oned.controller.drivers.hook_executor import HookExecutor
 from oned.controller.drivers.interface import StoredKeys
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.controller.host_probe import HostProbe
+from oned.controller.witnesses import Witnesses
 from oned.leader_hooks.witness import ClusterWitness
 from oned.model.tables.orders import SSH
 from oned.node import Node
 from oned.resources.hosts import ssh_keys
 from oned.server import original_probe
 from oned.server.reverts.check import LeaderWork, RevertCheck
-from oned.server.reverts.hosts import MarkingDriver, Witnesses
 from oned.telemetry import metrics as telemetry
 from oned.transactions.services import Followed, TransactionServices
 
@@ -54,10 +54,9 @@ def build(
         api.changes.services, of_hosts, environment.server_name, node.fitness.exchange.peers
     )
     node.fitness.add(host_probe)
-    witnesses = Witnesses(node, api.changes, ssh.run_script)
     cloud = Controller(
         api.changes,
-        {**builtin, SSH: MarkingDriver(witnesses, host_probe)},
+        {**builtin, SSH: host_probe},
         commands.execute,
         ssh.run_script,
         original_probe.ask,
@@ -65,6 +64,7 @@ def build(
         checks_hosts=True,
         host_probe=host_probe,
         scan=ssh.scan,
+        witnesses=Witnesses(node, api.changes, ssh.run_script),
     )
     controller.Metrics(
         metrics.registry,

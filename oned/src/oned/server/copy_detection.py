@@ -4,6 +4,9 @@ Such a database is marked as a *copy*. Its zone then changes nothing on hosts un
 that its *original*, the zone from which the data came, no longer runs. A *note*, the file
 ``<database>.home``, has the machine, inode and disk ID of the last run. This matters only for a
 server that leads alone, because the members of a larger zone reject each other's copies.
+
+A database that comes with its notes has *moved*, as its directory was copied or its machine has a
+new ID. It takes none of the precautions of a restore, unless something shows that it is outdated.
 """
 
 from __future__ import annotations
@@ -20,9 +23,10 @@ from oned.errors import StorageError
 from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.audit import histories as audit
-from oned.model.tables import zone_history
+from oned.model.tables import levels, zone_history
 from oned.model.tables.entry import Change
-from oned.resources.zone.restores import copies
+from oned.model.tables.levels import Level
+from oned.resources.zone.restores import baseline, copies
 from oned.server import restoring
 from oned.storage import backup
 from oned.storage.store import Store
@@ -55,7 +59,7 @@ def settle(store: Store, *, solo: bool, config: Config | None = None) -> None:
     is_waiting = activation.phase(store) in (Phase.ASKING, Phase.INACTIVE)
     if has_moved and _leads_alone(store, solo=solo) and not is_waiting:
         _log.warning("the database is a copy, or has moved: the zone looks for its original")
-        _mark(store, config or Config(), solo=solo)
+        _mark(store, config or Config(), solo=solo, is_whole=bool(before) and store.was_here)
     with suppress(StorageError):  # on a full disk, the next start does this again
         backup.write_whole(_note(store.path), here.encode())
 
@@ -66,24 +70,31 @@ def _leads_alone(store: Store, *, solo: bool) -> bool:
     return store.state.initialised and (solo or members == [store.state.server_id])
 
 
-def _mark(store: Store, config: Config, *, solo: bool) -> None:
+def _mark(store: Store, config: Config, *, solo: bool, is_whole: bool) -> None:
     """Mark the database as a copy, so that the zone looks for its original before it acts.
 
-    This applies the whole Raft log, and begins a new log with a single change. That change has the
-    mark, an audit record, and the precautions of any restore, such as skipping IDs that the
-    original may have used. A solo server also gets a new history ID, which tells its data from the
-    original's.
+    This applies the whole Raft log, and begins a new log with a single change. If the directory
+    ``is_whole`` and no later data is known, that change only notes the move. Otherwise it has an
+    audit record, and the precautions of any restore, such as skipping IDs that the original may
+    have used. A solo server also gets a new history ID, so that hosts then refuse the original.
     """
     store.apply_all()
+    now = int(time.time())
     # A member keeps its history: a new one would stop the servers that have joined its zone since.
-    history = [zone_history.rebuilt(store, int(time.time()), SYSTEM.token)] if solo else []
+    history = [zone_history.rebuilt(store, now, SYSTEM.token)] if solo else []
     outcome = restoring.Outcome()
-    precautions = restoring.take_precautions(store, config, outcome).statements
+    may_have_moved = is_whole and levels.of(store) >= Level.MAINTENANCE
+    if may_have_moved and (move := restoring.note_move(store, config, outcome)) is not None:
+        stamp = baseline.stamp_of(store, store.state.applied)
+        statements = (*copies.marked(store, moved_from=stamp), *move.statements)
+    else:
+        precautions = restoring.take_precautions(store, config, outcome).statements
+        record = audit.begin(store, "copied database", now)
+        statements = (*copies.marked(store), *precautions, *record)
     for warning in outcome.warnings:
         _log.warning("a later copy of the zone is left out", reason=warning)
-    record = audit.begin(store, "copied database", int(time.time()))
     store.force_bootstrap(
-        Change((*history, *copies.marked(store), *precautions, *record)),
+        Change((*history, *statements)),
         zone_uuid=store.state.zone_uuid,
         server_id=store.state.server_id,
         configuration=store.configurations()[-1][1],

@@ -319,6 +319,24 @@ def take_precautions(
     return Change(call.changes)
 
 
+def note_move(store: Store, config: Config, outcome: Outcome) -> Change | None:
+    """Return the unapplied change for a database that has only moved, or None if it is outdated.
+
+    It is outdated if a replaced database or the configured archive is newer. ``outcome`` gets the
+    warnings.
+    """
+    warnings: list[str] = []
+    search = later_data.Search(store, warnings)
+    search.read_databases(store.path)
+    search.read_configured_archive(config, store.path.parent)
+    if search.future.has_later_copy:
+        return None
+    outcome.warnings += warnings
+    call = _call(store, config)
+    precautions.note_move(Draft(call))
+    return Change(call.changes)
+
+
 class _Facts:
     """The facts for a call on a stopped zone: only its tables."""
 

@@ -19,6 +19,7 @@ import structlog
 
 from oned.constants import LEVEL
 from oned.controller.tasks import Tasks
+from oned.controller.witnesses import Witnesses
 from oned.errors import StorageError, describe
 from oned.leader_hooks.witness import ClusterWitness
 from oned.model import activation
@@ -26,11 +27,10 @@ from oned.model.activation import Phase
 from oned.model.tables import zone_history
 from oned.model.tables.row_changes import RowChange
 from oned.node import Node
-from oned.raft.types import Index, Term
+from oned.raft.types import Term
 from oned.resources.zone.restores import original, reverts
 from oned.resources.zone.restores.future import Future
 from oned.server import later_data
-from oned.server.reverts.hosts import Witnesses
 from oned.transactions.changes import Changes
 
 HOSTS_SECONDS = 5.0
@@ -76,6 +76,7 @@ class RevertCheck:
         self._term: Term | None = None
         self._is_working = False
         self._is_cold = True
+        self._kept = node.core.log.last_index  # Terms cannot tell: a solo server has only one.
         cluster.mark = witnesses.mark
 
     def leading(self, term: Term) -> None:
@@ -131,7 +132,8 @@ class RevertCheck:
         may_act = zone.phase in (Phase.ACTIVE, Phase.ASKING)
         if not may_act or self._node.roles.elections.has_followed:
             self._is_cold = False
-        if may_act and zone.level >= reverts.LEVEL:
+        is_checked = may_act or reverts.disproof_of_move(self._node.reader)
+        if is_checked and zone.level >= reverts.LEVEL:
             self._is_cold = self._is_cold and self._has_witnesses()
             if self._is_cold or self._witnesses.start.holds_zone:
                 self._changes.is_held = True
@@ -164,8 +166,7 @@ class RevertCheck:
         afterwards.
         """
         if self._is_cold:
-            kept = self._last_entry_before(term)
-            await self._changes.decide(reverts.open_check, kept, self._cluster.account())
+            await self._changes.decide(reverts.open_check, self._kept, self._cluster.account())
             if self._cluster.is_used:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(SLICE_SECONDS):
@@ -180,14 +181,6 @@ class RevertCheck:
             await self._changes.decide(reverts.begin_history, await self._read_future(start.kept))
             await asyncio.sleep(SPREAD_SECONDS)
         self._advance(term)
-
-    def _last_entry_before(self, term: Term) -> int:
-        """Return the index of the last log entry from before ``term``, or the log's base index."""
-        log = self._node.core.log
-        index = log.last_index
-        while index > log.base_index and log.term_at(index) == term:
-            index = Index(index - 1)
-        return index
 
     async def _ask_slice(self) -> None:
         """Wait until the EndpointSlice has been read, and store whether its mark proves a

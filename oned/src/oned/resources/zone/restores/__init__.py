@@ -21,6 +21,7 @@ Begin with ``precautions``, then read ``progress`` and ``judging``.
 - ``progress`` has the transactions of ``controller.comparer``
 - ``methods`` has ``one.zone.differences`` and ``one.zone.giveup``
 - ``copies`` keeps the zone inactive while ``original`` finds the zone that it was copied from alive
+- ``testimony`` is what a host tells ``original`` and ``reverts`` before its first use
 - ``takeovers`` handles a host's report that another zone has replaced this one
 - ``reverts`` detects that the servers' volumes were rolled back without a restore
 - ``federated`` explains to administrators what a restore does in a federation

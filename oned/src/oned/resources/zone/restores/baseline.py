@@ -44,7 +44,10 @@ class Baseline(Struct, frozen=True):
         """Return True if the database already reflects a record with this stamp."""
         if (index := self.known.get(short_name(stamp.history))) is not None:
             return stamp.applied <= index
-        return stamp.history == own_history or (self.floor is not None and stamp <= self.floor)
+        if stamp.history == own_history or self.floor is None:
+            return stamp.history == own_history
+        # An ancestor that is not in ``known`` has ended with a move, which loses nothing.
+        return stamp <= self.floor or zone_history.is_older(stamp.history, than=own_history)
 
 
 ROW = JsonRows(comparison.BASELINE, Baseline)

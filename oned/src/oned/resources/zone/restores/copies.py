@@ -4,13 +4,17 @@ The copy asks the original's servers and the hosts once, and becomes active by i
 *sign* of the original. Otherwise it stays inactive until an administrator activates it: a later
 outage of the original is no consent. A host that did not answer is marked as *unasked*, and is
 asked before the zone first connects to it.
+
+A database whose whole directory has *moved* looks for its original in the same way. It counts as
+restored only if it finds one, or lacks something that a host has seen: see ``reverts``.
 """
 
 from __future__ import annotations
 
-from msgspec import UNSET
+from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
+from oned.agent.protocol.records import Stamp
 from oned.model import activation, standby, takeover
 from oned.model.activation import Copy, Phase
 from oned.model.calls import reason_codes
@@ -27,7 +31,11 @@ KEPT_INACTIVE = "it was restored with the option 'inactive'"
 
 
 def marked(
-    reader: Reader, *, inactive: bool = False, asks_servers: bool = True
+    reader: Reader,
+    *,
+    inactive: bool = False,
+    asks_servers: bool = True,
+    moved_from: Stamp | UnsetType = UNSET,
 ) -> tuple[Statement, ...]:
     """Return the statements that mark a database as a copy, and save the original's endpoints.
 
@@ -35,14 +43,14 @@ def marked(
     the original's servers. With ``inactive``, the copy never activates itself. A zone that was
     imported from OpenNebula and is not active yet gets no statements. The row is written in every
     version of the storage format: older servers ignore it. Without ``asks_servers``, only the hosts
-    will be asked.
+    will be asked. ``moved_from`` is where a database stood that has only moved.
     """
     zone = Zone.load(reader, membership.zone_id(reader))
     if zone is None or activation.is_inactive_import(reader):
         return ()  # only a person activates it anyway
     before = activation.inactive_copy(reader) or Copy()
     endpoints = (*before.endpoints, *endpoints_of(zone)) if asks_servers else ()
-    copy = replace(before, endpoints=tuple(dict.fromkeys(endpoints)))
+    copy = replace(before, endpoints=tuple(dict.fromkeys(endpoints)), moved_from=moved_from)
     if inactive:
         copy = replace(copy, phase=Phase.INACTIVE, reason=KEPT_INACTIVE, reason_code=UNSET)
     return (*attributes.put(*copy.row()), attributes.delete(takeover.NAME))
@@ -139,6 +147,8 @@ def _keep_inactive(draft: Draft, copy: Copy, signs: list[str], reason_code: str 
     draft.delete(attributes.ROWS, takeover.NAME)
     code = reason_code if draft.call.has(reason_codes.LEVEL) else UNSET
     inactive = replace(copy, phase=Phase.INACTIVE, reason=summary(signs), reason_code=code)
+    if reason_code == reason_codes.ReasonCode.TAKEN_OVER:  # That is a successor, not an original.
+        inactive = replace(inactive, moved_from=UNSET)
     draft.put(attributes.ROWS, inactive.row())
 
 

@@ -112,6 +112,11 @@ class Future:
         point = baseline.stamp_of(restored, applied)
         return cls(point=point, known={baseline.short_name(point.history): applied})
 
+    @property
+    def has_later_copy(self) -> bool:
+        """Whether any added copy was newer than the restored point."""
+        return self._newest is not None
+
     def add(self, reader: Reader, applied: int = _END) -> None:
         """Merge the ID counters, federation membership, VMs and hosts of a later copy into
         ``self``.

@@ -17,38 +17,10 @@ from oned.model.tables import rows, zone_history
 from oned.model.tables.orders import SSH, Target
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
+from oned.resources.zone.restores import testimony
 
 _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
 _DATASTORES = rows.loose("datastore_pool", "SELECT body FROM datastore_pool ORDER BY oid")
-
-# An agent is a `python3 -ES` in its version's directory. It outlives its leader by a minute, or by
-# the rest of its orders. But a leader pings every three seconds, or else when SIGWINCH has made the
-# agent ask for it, so the kernel knows whether it is there. If ss cannot tell, the agent counts as
-# connected. The agents of earlier releases ignore that signal.
-SCRIPT = r"""
-export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
-agents=$(readlink -f ~/.oned/agents) || agents=none
-connected() {
-    for process in $(find /proc/[0-9]*/cwd -maxdepth 0 -lname "$agents/*" -printf '%h\n'); do
-        grep -qzx -- -ES "$process/cmdline" || continue
-        grep -qF oned.agent.streams "$process/cmdline" && continue
-        set -- $(tr '\0' '\n' <"$process/environ" | sed -n 's/^SSH_CONNECTION=//p')
-        [ $# = 4 ] || continue
-        socket=$(ss -Htni state established "dst [$1]:$2 and sport = :$4") || socket=unknown
-        silent_ms=$(echo "$socket" | sed -n 's/.* lastrcv:\([0-9]*\).*/\1/p')
-        [ -n "$socket" ] && echo "${process#/proc/} ${silent_ms:-0} $1"
-    done
-}
-if [ -n "$(connected)" ]; then
-    sleep 1
-    connected | while read -r pid _; do kill -s WINCH "$pid"; done
-    sleep 6
-    connected | while read -r _ silent_ms address; do
-        [ "$silent_ms" -lt 7000 ] && echo "leader $address"
-    done
-fi
-echo end
-"""
 
 
 class Answer(TypedDict):
@@ -103,7 +75,7 @@ def ask(
 
 def search(call: Call, endpoints: Sequence[str]) -> Findings:
     """Ask the original's servers and all hosts concurrently, and return the signs and answers."""
-    scripts = dict.fromkeys(hosts(call), SCRIPT)
+    scripts = dict.fromkeys(hosts(call), testimony.SCRIPT)
     outputs, servers = ask(call, scripts, endpoints)
     findings = Findings(_signs_of_servers(call, endpoints, servers), answers=[*servers.values()])
     for host in scripts:
@@ -116,15 +88,14 @@ def search(call: Call, endpoints: Sequence[str]) -> Findings:
 
 
 def signs_of_host(host: str, output: str) -> list[str] | None:
-    """Return one sign if the output of ``SCRIPT`` shows a connected leader, and else an empty list.
+    """Return one sign if the script's output shows a connected leader, and else an empty list.
 
     The result is None if the script did not run to its end.
     """
-    if not output.endswith("end\n"):
+    if (answer := testimony.Testimony.parse(output)) is None:
         return None
-    lines = (line.partition(" ") for line in output.splitlines())
-    leaders = sorted({address[:64] for word, _, address in lines if word == "leader"})
-    return [xml.printable(f"host {host} is connected to a leader at {it}") for it in leaders[:1]]
+    sign = xml.printable(f"host {host} is connected to a leader at {answer.leader}")
+    return [sign] if answer.leader else []
 
 
 def _signs_of_servers(

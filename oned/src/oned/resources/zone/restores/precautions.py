@@ -131,6 +131,17 @@ def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
     return findings
 
 
+def note_move(draft: Draft) -> None:
+    """Prepare for a database that has only moved to be outdated after all, and commit ``draft``.
+
+    This remembers the IDs that were assigned so far. A federated zone also resynchronizes, because
+    only the other zones know whether it lacks shared rows.
+    """
+    former_ids.remember(draft)
+    draft.call.replicates = True
+    draft.commit(*promotion.after_restore(draft.call.reader, draft.call.fresh, {}))
+
+
 def _open_comparison(draft: Draft, future: Future) -> None:
     """Store the restored point, await all hosts, and mark the live VMs as not seen yet.
 

@@ -6,6 +6,8 @@ which all servers were down, a mark beyond that log is therefore *evidence* of a
 begins a new *history*, which is the ID of its data. ``oned.server.reverts`` does the I/O.
 
 A host's mark is read only once after each cold start, so it cannot disturb a running zone.
+
+A database that was only moved is checked in the same way. For it, a live original is evidence too.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ from typing import NamedTuple, Self
 import msgspec
 from msgspec.structs import replace
 
+from oned.agent.protocol.records import Stamp
 from oned.model import activation, takeover
 from oned.model.activation import Copy, Phase
 from oned.model.audit import histories as audit
@@ -27,14 +30,12 @@ from oned.model.tables import attributes, zone_history
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.model.zones import Zone
-from oned.resources.zone.restores import copies, original, precautions
+from oned.resources.zone.restores import baseline, copies, original, precautions
 from oned.resources.zone.restores.future import Future
+from oned.resources.zone.restores.testimony import HostToken, Testimony
 
 LEVEL = Level.SHARED_FAULTS
 NAME = "COLD_START"
-
-SCRIPT = "cat ~/journal/token.json; echo end"
-"""Prints what a host knows of its leaders."""
 
 _MARK = re.compile(r"([0-9a-f.]+):([0-9]{1,19}):([0-9a-f]*)")
 
@@ -86,12 +87,6 @@ class ColdStart(msgspec.Struct, frozen=True):
         return mark.history == self.history and mark.start != self.id and mark.applied > self.kept
 
 
-class _HostToken(msgspec.Struct):
-    history: str
-    term: int
-    mark: str = ""
-
-
 _ROW = JsonRows(NAME, ColdStart)
 
 
@@ -102,7 +97,19 @@ def read(reader: Reader) -> ColdStart:
     """
     stored = _ROW.get(reader)
     history = zone_history.read(reader)
-    return stored if stored and stored.history == history else ColdStart(history)
+    start = stored if stored and stored.history == history else ColdStart(history)
+    if (sign := disproof_of_move(reader)) and (moved := activation.moved_from(reader)):
+        return replace(start, evidence=sign, kept=max(start.kept, moved.applied))
+    return start
+
+
+def disproof_of_move(reader: Reader) -> str:
+    """Return the sign of its original that a database has found while it counts as only moved.
+
+    The result is "" for any other database.
+    """
+    copy = activation.inactive_copy(reader)
+    return copy.reason if copy and copy.moved_from is not msgspec.UNSET else ""
 
 
 def note_account(call: Call, account: str) -> None:
@@ -144,35 +151,38 @@ def note_slice(call: Call, text: str) -> None:
 def note_hosts(call: Call, outputs: Mapping[str, str], term: int) -> None:
     """Check the hosts' marks, store any evidence of a loss, and end the zone's wait for hosts.
 
-    ``outputs`` has the output of ``SCRIPT`` by host. Hosts that did not answer stay listed, to be
-    asked later. A Raft term above this leader's ``term`` is evidence too. A deposed leader would
-    also see such a term, but cannot commit this change.
+    ``outputs`` has the output of ``testimony.script`` by host. Hosts that did not answer stay
+    listed, to be asked later. A Raft term above this leader's ``term`` is evidence too. A deposed
+    leader would also see such a term, but cannot commit this change.
     """
     start = read(call.reader)
+    moved = activation.moved_from(call.reader)
     evidence = start.evidence
     unasked = []
     for host in start.unasked:
-        output = outputs.get(host, "")
-        if not output.endswith("end\n"):
+        if (answer := Testimony.parse(outputs.get(host, ""))) is None:
             unasked.append(host)
-        elif lost := _find_loss(start, output, term):
+        elif answer.token and (lost := _find_loss(start, answer.token, term, moved)):
             evidence = evidence or f"host {host} has seen {lost}"
     _store(call, replace(start, unasked=tuple(unasked), is_asking=False, evidence=evidence))
 
 
-def _find_loss(start: ColdStart, output: str, term: int) -> str:
-    """Return what a host's output shows the zone to have lost, such as "entry 42", or else ""."""
-    # The login shell may print something first.
-    line = output.removesuffix("end\n").rstrip().rpartition("\n")[2]
-    try:
-        token = msgspec.json.decode(line, type=_HostToken)
-    except (msgspec.MsgspecError, RecursionError):
+def _find_loss(start: ColdStart, token: HostToken, term: int, moved: Stamp | None) -> str:
+    """Return what a host's token shows the zone to have lost, such as "entry 42", or else ""."""
+    mark = Mark.parse(token.mark)
+    if token.history == start.history:
+        if mark and start.has_lost(mark):
+            return f"entry {mark.applied}"
+        return "a later term" if token.term > term else ""
+    is_successor = start.history in token.retired or zone_history.is_older(
+        start.history, than=token.history
+    )
+    if moved is None or is_successor:  # A zone that has taken over keeps its hosts.
         return ""
-    if token.history != start.history:  # A zone that has taken over keeps its hosts.
-        return ""
-    if (mark := Mark.parse(token.mark)) and start.has_lost(mark):
+    # The move has begun a new history, and the host still has the token of an earlier one.
+    if mark and mark.history == moved.history and mark.applied > moved.applied:
         return f"entry {mark.applied}"
-    return "a later term" if token.term > term else ""
+    return "another copy" if zone_history.is_older(moved.history, than=token.history) else ""
 
 
 def begin_history(call: Call, future: Future) -> None:
@@ -189,15 +199,21 @@ def begin_history(call: Call, future: Future) -> None:
     zone = call.view(Zone, call.zone_id)
     _ROW.put(draft, "", None)
     changes = [zone_history.reverted(call.reader, call.now, call.fresh[:8])]
-    # A single server's copied database has had its precautions at startup.
-    if activation.phase(call.reader) is Phase.ACTIVE:
+    copy = activation.inactive_copy(call.reader)
+    if moved := activation.moved_from(call.reader):
+        future.point = moved
+        future.known[baseline.short_name(moved.history)] = moved.applied
+    # Any other copy has had its precautions at startup.
+    if moved or activation.phase(call.reader) is Phase.ACTIVE:
         own = {server.get("ENDPOINT") for server in zone.servers.values()}
         others = tuple(url for url in copies.endpoints_of(zone) if url not in own)
-        draft.put(attributes.ROWS, Copy(endpoints=others).row())
+        copy = replace(copy or Copy(endpoints=others), moved_from=msgspec.UNSET)
+        draft.put(attributes.ROWS, copy.row())
         draft.delete(attributes.ROWS, takeover.NAME)
         precautions.take(Draft(nested), future)
         call.ids.update(nested.ids)
-        changes += [*nested.changes, *audit.begin_in(call, "reverted volumes")]
+        cause = "copied database" if moved else "reverted volumes"
+        changes += [*nested.changes, *audit.begin_in(call, cause)]
     call.replicates = True
     draft.commit(*changes)
 
