@@ -9,7 +9,7 @@ from lab.cloudlab import writers
 from lab.cloudlab.cloud import Cloud, settle, vm_template
 from lab.hostlab import bmc, guests
 from oned.template import Template
-from tests.cloud.conftest import lab, zone  # noqa: F401 (fixtures)
+from tests.cloud.conftest import debian, lab, zone  # noqa: F401 (fixtures)
 from tests.console import words
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(600)]

@@ -14,7 +14,7 @@ from lab.cloudlab.gates import Moment
 from lab.cloudlab.servers import Fault
 from lab.hostlab import guests
 from oned.model.vm_states import State
-from tests.cloud.conftest import cloud, lab, zone  # noqa: F401 (fixtures)
+from tests.cloud.conftest import cloud, debian, lab, zone  # noqa: F401 (fixtures)
 
 # ruff: noqa: F811 (fixtures)
 

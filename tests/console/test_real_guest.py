@@ -10,7 +10,7 @@ from lab.cloudlab.cloud import Cloud, settle, vm_template
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Fault
 from lab.hostlab import guests
-from tests.cloud.conftest import lab, zone  # noqa: F401 (fixtures)
+from tests.cloud.conftest import debian, lab, zone  # noqa: F401 (fixtures)
 from tests.console.scenery import SHELL_ON_SCREEN
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(600)]

@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 
 from lab.cloudlab.cloud import DATASTORES, NAME, settle
 from lab.cloudlab.servers import Fault
-from tests.cloud.conftest import cloud, lab, zone  # noqa: F401 (fixtures)
+from tests.cloud.conftest import cloud, debian, lab, zone  # noqa: F401 (fixtures)
 
 # ruff: noqa: F811 (fixtures)
 

@@ -159,8 +159,13 @@ class MoveStorage(VmForm):
         return self._move(self.number("DATASTORE_ID"), self.values["WAY"] or self._ways[0].value)
 
     def _move(self, store: int, way: str) -> ApiCall:
-        """Build the ``one.vm.migrate`` call, with the capacity check enabled."""
+        """Build the ``one.vm.migrate`` call, with the capacity check enabled.
+
+        Raises ``Refused`` if ``way`` names no host.
+        """
         host, _, live = way.partition("/")
         checks_capacity = True
         host_id = types.Integer().read(host, -1)
+        if self.viewer.call().peek(Host, host_id) is None:
+            raise Refused("WAY", "Choose one of the ways")
         return ApiCall("one.vm.migrate", self.id, host_id, bool(live), checks_capacity, store)
