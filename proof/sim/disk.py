@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from oned.storage import tables
+from oned.storage.connections import SharedConnection
 
 PAGE_BYTES = 1024
 SYNC_SECONDS = 0.0005
@@ -208,7 +209,7 @@ def _look(connection: Connection, before: Image) -> Image:
     )
 
 
-class Connection(sqlite3.Connection):
+class Connection(SharedConnection):
     """The one connection to a disk's database; commits are seen, and refused when it is full."""
 
     disk: Disk
@@ -282,7 +283,7 @@ class Engine:
     """Replaces ``oned.storage.engine.SQLiteEngine`` with a simulated disk.
 
     Attributes:
-        has_failed: set by the store, and unused: the disk records a failed sync itself.
+        has_failed: set by the store when it closes the database, and by a failed sync.
     """
 
     def __init__(self, disk: Disk, path: Path) -> None:
@@ -290,7 +291,7 @@ class Engine:
         self.has_failed = False
         self._disk = disk
 
-    def open(self) -> sqlite3.Connection:
+    def open(self) -> SharedConnection:
         """What the disk holds; after a sync that failed, any commit may be the last."""
         disk = self._disk
         if disk.broken:
@@ -305,7 +306,7 @@ class Engine:
         disk.connection = connection
         return connection
 
-    def connect(self) -> sqlite3.Connection:
+    def connect(self) -> SharedConnection:
         assert self._disk.connection is not None
         return self._disk.connection
 
@@ -316,7 +317,12 @@ class Engine:
         pass
 
     def sync(self) -> None:
+        self.has_failed |= self._disk.broken
         self._disk.sync()
+
+    def require_room(self) -> None:
+        if self._disk.full:
+            raise OSError(errno.ENOSPC, "No space left on device")
 
     def erase_wal(self) -> bool:
         return True

@@ -86,7 +86,7 @@ SERVERS = (
         " IP; standing problems",
         (
             *files("tests/oned/processes", "shared_addresses shared_backup_problem shared_causes"),
-            *files("tests/oned/processes", "shared_clocks shared_disks shared_dns"),
+            *files("tests/oned/processes", "shared_clocks shared_disks shared_dns full_disks"),
             *files("tests/oned/processes", "admin_reset shared_floating_ip shared_problems"),
         ),
         needs=("network tools", "MariaDB"),

@@ -11,6 +11,7 @@ OnedError
 │   ├── DatabaseDamaged     it is corrupt
 │   ├── NewerRelease        its data, or the leader's, needs a newer version of oned
 │   └── Nondeterminism      a committed statement failed here: this copy has diverged
+├── StartAgain              a server that started read-only has room now, and must start as usual
 ├── PeerError               certificates or peer settings are unusable
 ├── JoinError               a machine cannot become a server of a zone, or renew its certificates
 ├── HookError               a hook failed; it is tried again, and leadership stays as it is
@@ -91,6 +92,10 @@ class NewerRelease(StorageError):
 
 class Nondeterminism(StorageError):
     """A committed statement failed only on this server, which would diverge if it continued."""
+
+
+class StartAgain(OnedError):
+    """A server that started on a full disk has room now, and must repeat its start."""
 
 
 class PeerError(OnedError):

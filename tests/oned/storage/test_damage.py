@@ -6,6 +6,9 @@ import os
 import random
 import shutil
 import sqlite3
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -302,6 +305,40 @@ def test_a_full_disk_is_said_to_be_full_and_nothing_is_written(tmp_path):
     assert store.state == before
     assert store.last() == (ENTRIES + 1, 1)
     store.close()
+
+
+def test_reads_go_on_while_the_disk_is_full_and_writes_resume_afterwards(tmp_path):
+    store = filled(tmp_path / "one.db")
+    (pages,) = store._writer.execute("PRAGMA page_count").fetchone()
+    store._writer.execute(f"PRAGMA max_page_count={pages}")
+    large = write(*[entry(i) for i in range(ENTRIES + 2, 1000)], apply_to=1)
+    scan = store.scan("SELECT log_index FROM logdb")
+    next(scan)
+    with pytest.raises(DatabaseFull):
+        store.write(large)
+    store._writer.execute("PRAGMA max_page_count=1000000")
+    assert store.resume()
+    assert len(list(scan)) == ENTRIES - 1
+    store.write(large)
+    assert store.last() == (999, 1)
+    store.close()
+
+
+def test_closing_waits_for_a_read_in_another_thread(tmp_path):
+    def pause():
+        is_reading.set()
+        time.sleep(0.05)
+        return 1
+
+    store, is_reading = filled(tmp_path / "one.db"), threading.Event()
+    store._reader.create_function("pause", 0, pause)
+    with ThreadPoolExecutor(1) as other:
+        read = other.submit(store.rows, "SELECT pause() FROM logdb LIMIT 2")
+        assert is_reading.wait(10)
+        store.abandon()
+        assert read.result() == [(1,), (1,)]
+    with pytest.raises(StorageError, match="closed"):
+        next(store.scan("SELECT 1"))
 
 
 def test_a_full_disk_while_entries_are_applied_is_no_divergence(tmp_path):

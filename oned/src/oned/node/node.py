@@ -48,14 +48,14 @@ from oned.node.report import Report
 from oned.node.role_changes import RoleChanges
 from oned.node.runtime import Runtime
 from oned.node.sample_channel import SampleChannel
-from oned.node.server_status import ServerStatus
+from oned.node.server_status import ServerStatus, State
 from oned.node.settings import Observers, Settings
 from oned.node.snapshots import Snapshots
 from oned.node.steps import Steps
 from oned.node.transport.peers import PeerEvents, Peers
 from oned.raft.errors import NotLeading
 from oned.raft.machine import Raft
-from oned.raft.types import Configuration, Follower, RaftStatus, ServerId, Term
+from oned.raft.types import NO_SERVER, Configuration, Follower, RaftStatus, Role, ServerId, Term
 from oned.raft.writes import Write
 from oned.storage.applying import Applied
 from oned.storage.export import Export
@@ -349,7 +349,13 @@ class Node:
 
     def status(self) -> RaftStatus:
         """Return this server's Raft role, term, log indexes and members."""
-        return self._report.of_raft()
+        status = self._report.of_raft()
+        if self._status.trouble is None or self.settings.solo:
+            return status
+        # The Raft core has stopped, so only the peers' reports tell who leads now.
+        leader = outlook.leader_of(self.overview())
+        leader_id = NO_SERVER if leader is None else ServerId(leader.id)
+        return status._replace(role=Role.FOLLOWER, leader_id=leader_id)
 
     def is_stalled(self) -> bool:
         """Return True if this server leads, but has completed no change for too long."""
@@ -565,5 +571,8 @@ class Node:
         self.observers.installed()
 
     def _database_failed(self, error: StorageError) -> None:
-        """Step down after a storage error, and start the database's recovery."""
+        """Step down after a storage error, start the database's recovery, and tell the peers."""
+        is_new = self._status.state is State.RUNNING
         self._recovery.begin(error)
+        if is_new:
+            self.fitness.assess_now()

@@ -4,7 +4,8 @@ After the first error the server steps down and ignores its peers; above all, it
 acknowledgements. The Raft core may be ahead of the database, so it is rebuilt from disk, as at
 startup.
 
-- *The disk is full, fails or lost a write*: all connections are closed to drop cached pages, then
+- *The disk is full*: reads go on, and a test write is retried until it succeeds.
+- *The disk fails or lost a write*: all connections are closed to drop cached pages, then
   reopened: see ``oned.storage.engine``. Any missing write was never acknowledged.
 - *The database is damaged or has diverged*: it is moved aside for an empty one with a new disk id.
   The leader demotes this server, sends a snapshot and promotes it again. If no other server has a
@@ -25,9 +26,11 @@ import structlog
 from oned.agent.backoff import Backoff
 from oned.errors import (
     DatabaseDamaged,
+    DatabaseFull,
     ForeignDatabase,
     NewerRelease,
     Nondeterminism,
+    StartAgain,
     StorageError,
     Superseded,
 )
@@ -97,14 +100,16 @@ class Recovery:
             self._steps.spawn_essential(self._reopen_until_it_works())
 
     def recall(self) -> None:
-        """Take the database out of service if a marker file says that it is superseded.
+        """At startup, take the database out of service if it is superseded or read-only.
 
-        This runs at startup. The file records that the zone was rebuilt without this server.
+        A marker file records that the zone was rebuilt without this server.
         """
         with suppress(OSError, UnicodeError):
             history, _, text = self._superseded.read_text().partition("\n")
             if history == self._lineage.history:
                 self.begin(Superseded(text))
+        if full := self._replica.store.full:
+            self.begin(full)
 
     @property
     def _superseded(self) -> Path:
@@ -144,17 +149,25 @@ class Recovery:
         self._status.fail(error)
         return True
 
+    async def _end_work(self) -> None:
+        """Stop long-running readers, and wait for running jobs."""
+        await self._release()
+        await self._jobs.ended()
+
     async def _close_database(self) -> None:
         """Stop readers, wait for running jobs, and close the database without a checkpoint."""
         # An open reader would keep cached pages alive, and be the last connection to close.
-        await self._release()
-        await self._jobs.ended()
+        await self._end_work()
         self._replica.store.abandon()
 
     async def _reopen_until_it_works(self) -> None:
-        """Close the database, and retry opening it until that works, is hopeless or is stopped."""
+        """Retry the database until it works, is hopeless or is stopped.
+
+        It is closed first, unless it only lacks space.
+        """
         pauses = iter(Backoff(*PAUSE_SECONDS))
-        await self._close_database()
+        is_full = isinstance(self._status.trouble, DatabaseFull)
+        await (self._end_work() if is_full else self._close_database())
         while not await self._is_closing_within(next(pauses)):
             if await self._try_to_reopen():
                 return
@@ -175,9 +188,16 @@ class Recovery:
         """
         status = self._status
         trouble = self._status.trouble
+        store = self._replica.store
         assert trouble is not None
         try:
-            await self._jobs.write(lambda: self._reopen(trouble))
+            is_full = store.full or isinstance(trouble, DatabaseFull)
+            if not (is_full and await self._jobs.write(store.resume)):
+                if store.full:  # Its start could not store anything, such as that it is a copy.
+                    status.fail(StartAgain("the disk has room again"))
+                    return True
+                await self._close_database()
+                await self._jobs.write(lambda: self._reopen(trouble))
             status.database_works()
             self._restart()
         except StorageError as error:

@@ -26,6 +26,7 @@ from oned.errors import (
     DatabaseDamaged,
     DatabaseFailed,
     OnedError,
+    StartAgain,
 )
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.leader_hooks.floating import FloatingAddresses
@@ -66,6 +67,7 @@ OWN_ELECTION_SECONDS = 30.0
 _POLL_SECONDS = 0.05
 
 _log = structlog.get_logger()
+_open = partial(Store, reads_if_full=True)
 
 
 def run(config: Config, environment: Environment) -> int:
@@ -178,7 +180,7 @@ async def _wait_until_placed(
     async def open_store() -> Store:
         """Open the database without its MySQL mirror, retrying while the disk fails."""
         # The schema in MySQL may be the original's.
-        return await database.wait_until_open(config, environment, lambda path, _: Store(path))
+        return await database.wait_until_open(config, environment, lambda path, _: _open(path))
 
     read_members = partial(identity.members, environment)
     try:
@@ -210,13 +212,14 @@ async def _wait_until_placed(
 async def _run_server(
     config: Config, environment: Environment, stop_events: StopEvents
 ) -> int | None:
-    """Serve until a signal or a failure. Return the exit code, or None if the server is fenced."""
+    """Serve until a signal or a failure. Return the exit code, or None to start over."""
     with contextlib.suppress(DatabaseFailed):  # opening it retries
         loop = asyncio.get_running_loop()
         await loop.run_in_executor(None, identity.check, config, environment)
     for warning in await asyncio.to_thread(identity.warnings, config, environment):
         _log.warning("the settings do not fit the database", warning=warning)
-    parts = assembly.build(config, environment, await database.wait_until_open(config, environment))
+    store = await database.wait_until_open(config, environment, _open)
+    parts = assembly.build(config, environment, store)
     try:
         await parts.start()
         _freeze_gc()
@@ -254,7 +257,7 @@ async def _stay_fenced(
 
     The database stays closed, so that an administrator can inspect it.
     """
-    store = await database.wait_until_open(config, environment)
+    store = await database.wait_until_open(config, environment, _open)
     fence = stop_events.fence
     async with _serve_as_fenced(config, environment, store):
         _log.warning("fenced: this server does not join its zone", file=str(fence.path))
@@ -307,7 +310,7 @@ def _freeze_gc() -> None:
 
 
 async def _until_stopped(parts: assembly.Parts, stop_events: StopEvents) -> int | None:
-    """Wait until the server must stop, and return the exit code, or None if it was fenced.
+    """Wait until the server must stop, and return the exit code, or None to start over.
 
     The code is 0 after a signal, and ``EXIT_FAILED`` if the node has failed.
     """
@@ -320,5 +323,8 @@ async def _until_stopped(parts: assembly.Parts, stop_events: StopEvents) -> int 
         _log.info("stopping")
         return 0 if stop_events.stopped.is_set() else None
     error = parts.node.failed.exception()
+    if isinstance(error, StartAgain):
+        _log.info("starting again", reason=str(error))
+        return 0 if stop_events.stopped.is_set() else None
     _log.error("stopping, this server cannot go on", error=str(error))
     return EXIT_FAILED

@@ -12,6 +12,8 @@ import os
 import secrets
 import sqlite3
 import struct
+import tempfile
+import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -19,6 +21,7 @@ from typing import Any, Protocol
 
 from oned.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, StorageError
 from oned.storage import tables
+from oned.storage.connections import SharedConnection, connect_read_only, lacks_index
 from oned.storage.read_back import ReadBackPool
 
 STATEMENT_CACHE = 512
@@ -32,6 +35,9 @@ CHECKPOINT_BYTES = 8 << 20
 
 WAL_BYTES = 2 * CHECKPOINT_BYTES
 """The preallocated size of the write-ahead log, with room for writes during a checkpoint."""
+
+ROOM_BYTES = 2 * WAL_BYTES
+"""The free space from which a database that had to be closed on a full disk is opened again."""
 
 REFRESH_BYTES = 16 << 20
 """Bytes of the database file that are dropped from the page cache at a time."""
@@ -86,7 +92,8 @@ def translated(error: BaseException, doing: str) -> StorageError:
     """Convert a driver or OS error into a ``StorageError``. ``doing`` names what failed."""
     text = f"cannot {doing}: {error}"
     code = _code(error)
-    if code == sqlite3.SQLITE_FULL or (isinstance(error, OSError) and error.errno in _NO_SPACE):
+    lacks_space = isinstance(error, OSError) and error.errno in _NO_SPACE
+    if code == sqlite3.SQLITE_FULL or lacks_space or lacks_index(error):
         return DatabaseFull(text)
     # SQLite does not validate UTF-8, so only the driver reports corrupt text.
     if code in _DAMAGE or "decode to UTF-8" in str(error):
@@ -107,8 +114,9 @@ def lock(path: Path) -> int:
     descriptor = os.open(path.with_name(f"{path.name}.lock"), os.O_RDWR | os.O_CREAT, 0o644)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        os.ftruncate(descriptor, 0)
-        os.write(descriptor, b"%d\n" % os.getpid())
+        with contextlib.suppress(OSError):  # The PID is only a hint, and the disk may be full.
+            os.ftruncate(descriptor, 0)
+            os.write(descriptor, b"%d\n" % os.getpid())
     except BlockingIOError as error:
         os.close(descriptor)
         raise StorageError(f"another oned uses the database {path}") from error
@@ -150,10 +158,10 @@ class Engine(Protocol):
     path: Path
     has_failed: bool = False
 
-    def open(self) -> sqlite3.Connection:
+    def open(self) -> SharedConnection:
         """Lock and check the file, create missing tables, and return the writer's connection."""
 
-    def connect(self) -> sqlite3.Connection:
+    def connect(self) -> SharedConnection:
         """Open another connection, which ``close`` closes."""
 
     def read_back(self) -> sqlite3.Connection:
@@ -177,6 +185,9 @@ class Engine(Protocol):
 
     def erase_wal(self) -> bool:
         """Checkpoint and zero the write-ahead log. Return False if a reader is using it."""
+
+    def require_room(self) -> None:
+        """Raise ``OSError`` unless the disk has room to open the database for writing."""
 
     def close(self) -> None: ...
     def put_aside(self, *, foreign: bool = False) -> Path:
@@ -205,10 +216,12 @@ class SQLiteEngine:
         self.path = path
         self._lock = self._wal = self._data = -1
         self._refreshed = 0
-        self._connections: list[sqlite3.Connection] = []
+        self._connections: list[SharedConnection] = []
+        self._closing = threading.Lock()
+        self._is_closed = False
         self._read_backs = ReadBackPool(path)
 
-    def open(self) -> sqlite3.Connection:
+    def open(self) -> SharedConnection:
         """Lock and check the file, create missing tables, and return the writer's connection.
 
         Everything that can be read afterwards is durable, even if the previous sync failed.
@@ -218,6 +231,7 @@ class SQLiteEngine:
             DatabaseFailed: an I/O error.
             DatabaseDamaged: the file is not a database, or is corrupt.
         """
+        self._is_closed = False
         try:
             return self._open()
         except (sqlite3.Error, OSError) as error:
@@ -229,7 +243,7 @@ class SQLiteEngine:
             self.close()
             raise
 
-    def _open(self) -> sqlite3.Connection:
+    def _open(self) -> SharedConnection:
         """Lock, configure and check the database, and return the writer's connection.
 
         Missing tables are created. After an error, the caller must call ``close``.
@@ -303,17 +317,33 @@ class SQLiteEngine:
         """Make newly created files survive a crash."""
         sync_path(self.path.parent)
 
-    def connect(self) -> sqlite3.Connection:
-        """Open another connection, without implicit transactions. ``close`` closes it."""
-        connection = sqlite3.connect(
-            self.path,
-            timeout=BUSY_SECONDS,
-            isolation_level=None,
-            check_same_thread=False,
-            cached_statements=STATEMENT_CACHE,
-        )
-        self._connections.append(connection)
+    def connect(self) -> SharedConnection:
+        """Open another connection, without implicit transactions. ``close`` closes it.
+
+        Raises:
+            DriverError: it cannot be opened, or the engine is closed.
+        """
+        with self._closing:
+            if self._is_closed:
+                raise sqlite3.ProgrammingError("the database is closed")
+            connection = self._connect(
+                timeout=BUSY_SECONDS,
+                isolation_level=None,
+                check_same_thread=False,
+                cached_statements=STATEMENT_CACHE,
+            )
+            self._connections.append(connection)
         return connection
+
+    def _connect(self, **options: Any) -> SharedConnection:
+        return sqlite3.connect(self.path, factory=SharedConnection, **options)
+
+    def require_room(self) -> None:
+        """Raise ``OSError`` unless the disk has room for a write-ahead log and its checkpoint."""
+        with tempfile.TemporaryFile(dir=self.path.parent) as trial:
+            os.write(trial.fileno(), b"\n")
+            os.posix_fallocate(trial.fileno(), 0, ROOM_BYTES)
+            os.fsync(trial.fileno())
 
     def read_back(self) -> sqlite3.Connection:
         """Open a connection with an empty cache, pinned to the currently committed state.
@@ -386,7 +416,9 @@ class SQLiteEngine:
         return not is_busy
 
     def close(self) -> None:
-        """Close all connections and files. Idempotent."""
+        """Close all connections and files, after the reads in progress. Idempotent."""
+        with self._closing:
+            self._is_closed = True
         guard = self._take_shared_lock() if self.has_failed and self._connections else -1
         self._read_backs.close()
         while self._connections:
@@ -435,6 +467,20 @@ class SQLiteEngine:
             for suffix in FILES:
                 Path(f"{old}{suffix}").unlink(missing_ok=True)
         return aside
+
+
+class ReadOnlyEngine(SQLiteEngine):
+    """The files of a database on a disk that is too full to open them for writing."""
+
+    has_failed = True
+
+    def _open(self) -> SharedConnection:
+        """Lock the database, and return a connection on which every write fails."""
+        self._lock = lock(self.path)
+        return self.connect()
+
+    def _connect(self, **options: Any) -> SharedConnection:
+        return connect_read_only(self.path, **options)
 
 
 Connection = sqlite3.Connection

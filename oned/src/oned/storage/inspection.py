@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Generator, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
 from oned.model.tables.entry import Row, Value
 from oned.storage import snapshot, tables
+from oned.storage.connections import connect_read_only
 from oned.storage.engine import Connection, DriverError, translated
 
 
@@ -22,7 +22,7 @@ def read_only(path: Path) -> Iterator[Connection]:
         StorageError: it cannot be opened, or a statement fails.
     """
     try:
-        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
+        with closing(connect_read_only(path)) as connection:
             yield connection
     except DriverError as error:
         raise translated(error, f"read the database {path}") from error

@@ -13,8 +13,9 @@ from oned.model.tables.entry import STAMP_BYTES, Row, Stamp, Value, stamp_of
 from oned.model.tables.table import BY_KEY
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage import records
+from oned.storage.connections import SharedConnection
 from oned.storage.credentials import Credentials
-from oned.storage.engine import Connection, DriverError, Engine, translated
+from oned.storage.engine import DriverError, Engine, translated
 from oned.storage.inspection import read_only
 from oned.storage.log_outline import LogOutline
 from oned.storage.recent_rows import RecentRows
@@ -33,14 +34,14 @@ class Reading:
     state: ServerState
     credentials: Credentials
     trouble: Callable[[StorageError], object]
-    _reader: Connection
-    _writer: Connection
+    _reader: SharedConnection
+    _writer: SharedConnection
     _writer_lock: threading.Lock
     """Held during a transaction, which may run in another thread, and during a read there."""
     _engine: Engine
     _outline: LogOutline
     _recent: RecentRows
-    _spare: list[Connection]
+    _spare: list[SharedConnection]
     """Idle connections that scans can reuse."""
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
@@ -49,7 +50,9 @@ class Reading:
         uses_writer = sql in BY_KEY and self._writer_lock.acquire(blocking=False)
         try:
             connection = self._writer if uses_writer else self._reader
-            return self.credentials.decrypted(self._recent.select(connection, sql, parameters))
+            with connection.lock:
+                found = self._recent.select(connection, sql, parameters)
+            return self.credentials.decrypted(found)
         except DriverError as error:
             raise self._trouble(error) from error
         finally:
@@ -58,8 +61,10 @@ class Reading:
 
     def _read(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Any]:
         """Return all rows of a SELECT, bypassing the row cache, or raise ``StorageError``."""
+        reader = self._reader
         try:
-            return self._reader.execute(sql, parameters).fetchall()
+            with reader.lock:
+                return reader.execute(sql, parameters).fetchall()
         except DriverError as error:
             raise self._trouble(error) from error
 
@@ -81,12 +86,13 @@ class Reading:
         try:
             connection = spare.pop() if spare else engine.connect()
             try:
-                cursor = connection.execute(sql, parameters)
-                yield from self.credentials.decrypting(cursor)
+                with connection.lock:
+                    cursor = connection.execute(sql, parameters)
+                yield from self.credentials.decrypting(_fetched(connection, cursor))
             finally:
                 spare.append(connection)
                 if cursor is not None:
-                    with suppress(DriverError):
+                    with suppress(DriverError), connection.lock:
                         cursor.close()
         except DriverError as error:
             if engine is not self._engine:
@@ -113,18 +119,20 @@ class Reading:
         """
         entries: list[Entry] = []
         size = 0
+        reader = self._reader
         try:
-            cursor = self._reader.execute(
-                f"SELECT {records.COLUMNS} FROM logdb"  # noqa: S608
-                " WHERE log_index BETWEEN ? AND ? ORDER BY log_index",
-                (first, last),
-            )
-            for entry in records.look_through(cursor, Index(first - 1)):
-                size += len(entry.data)
-                if entries and size > max_bytes:
-                    break
-                entries.append(entry)
-            cursor.close()
+            with reader.lock:
+                cursor = reader.execute(
+                    f"SELECT {records.COLUMNS} FROM logdb"  # noqa: S608
+                    " WHERE log_index BETWEEN ? AND ? ORDER BY log_index",
+                    (first, last),
+                )
+                for entry in records.look_through(cursor, Index(first - 1)):
+                    size += len(entry.data)
+                    if entries and size > max_bytes:
+                        break
+                    entries.append(entry)
+                cursor.close()
         except DriverError as error:
             raise translated(error, "read the log") from error
         if not entries:
@@ -166,6 +174,17 @@ class Reading:
         entries = [self._entry("WHERE log_index=?", at) for at in self._outline.configurations]
         logged = [(e.index, e.configuration) for e in entries if e and e.configuration is not None]
         return [(self.state.base_index, self.state.base_configuration), *logged]
+
+
+def _fetched(connection: SharedConnection, cursor: Iterator[Row]) -> Iterator[Row]:
+    """Yield a cursor's rows, holding its connection's lock only while each one is read."""
+    lock = connection.lock
+    while True:
+        with lock:
+            row = next(cursor, None)
+        if row is None:
+            return
+        yield row
 
 
 _LOG_SHOWN = 20

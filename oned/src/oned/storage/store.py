@@ -12,6 +12,7 @@ from __future__ import annotations
 import threading
 from collections import Counter, deque
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import structlog
@@ -19,6 +20,8 @@ import structlog
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import (
     DatabaseDamaged,
+    DatabaseFull,
+    StorageError,
 )
 from oned.model.pools.encryption import AttributeCipher
 from oned.storage import durability_note, records, server_state, tables
@@ -27,6 +30,7 @@ from oned.storage.durability_note import Note, NoteFile
 from oned.storage.engine import (
     DriverError,
     Engine,
+    ReadOnlyEngine,
     SQLiteEngine,
     translated,
 )
@@ -56,6 +60,7 @@ class Store(Purging, Replacing):
     Attributes:
         replaces: another database at this path held a zone, or part of one.
         was_here: this database was opened at this path before.
+        full: why a database that was opened with ``reads_if_full`` is read-only, or None.
         followed: tables of which ``write`` reports each changed row.
     """
 
@@ -66,11 +71,13 @@ class Store(Purging, Replacing):
         *,
         sources: Sources = SYSTEM,
         engine: Callable[[Path], Engine] = SQLiteEngine,
+        reads_if_full: bool = False,
     ) -> None:
         """Open or create the database at ``path``, and start the MySQL mirror, if there is one.
 
         A database that never had a zone may first load its tables from MySQL. Raises
-        ``StorageError`` if the database is in use, unreadable or corrupt.
+        ``StorageError`` if the database is in use, unreadable or corrupt. On a full disk,
+        ``reads_if_full`` opens a database that has a zone read-only, for good.
         """
         self._sources = sources
         self._new_engine = engine
@@ -81,7 +88,14 @@ class Store(Purging, Replacing):
         self.followed: frozenset[str] = frozenset()
         self.credentials = Credentials()
         self.trouble = lambda _error: None
-        self._open()
+        self.full: DatabaseFull | None = None
+        try:
+            self._open()
+        except DatabaseFull as error:
+            if not (reads_if_full and self._open_read_only()):
+                raise
+            self.full = error
+            return
         if mirror is not None:
             try:
                 self._load_dump(mirror)
@@ -96,28 +110,77 @@ class Store(Purging, Replacing):
 
         On any error, close the database again. SQLite and OS errors are raised as ``StorageError``.
         """
+        self._load(self._new_engine(self.path))
+        try:
+            self._prove_writable()
+        except BaseException:
+            self.abandon()
+            raise
+
+    def _open_read_only(self) -> bool:
+        """Open the database without writing to its disk. Return False unless it has a zone."""
+        with suppress(StorageError):
+            self._load(ReadOnlyEngine(self.path))
+            if self.state.initialised:
+                return True
+            self.abandon()
+        return False
+
+    def _load(self, engine: Engine) -> None:
+        """Open the connections of ``engine``, load the state, and verify the log.
+
+        On any error, close the database again. SQLite and OS errors are raised as ``StorageError``.
+        """
         self._wal_bytes = 0
         self._recent = RecentRows()
-        self._engine = self._new_engine(self.path)
+        self._engine = engine
         self._note_file = NoteFile(self.path)
         try:
-            self._writer = self._engine.open()
-            self._reader = self._engine.connect()
-            self._spare = []
-            self.state = server_state.load(self._writer, self._sources)
-            self.credentials.follow(Frozen(self._writer))
-            self._verify_log(self._note_file.previous)
-            # Prove that the database is writable, and make everything that was read durable.
-            with self._transaction():
-                self.state = self._save(self.state)
-            self.checkpoint()  # the main file must be writable, too, not only the WAL
+            writer = engine.open()
+            with self._writer_lock:
+                self._writer = writer
+                self._reader = engine.connect()
+                self._spare = []
+                self.state = server_state.load(writer, self._sources)
+                self.credentials.follow(Frozen(writer))
+                self._verify_log(self._note_file.previous)
         except BaseException as error:
             self.abandon()
             if isinstance(error, DriverError | OSError):
                 raise translated(error, f"open the database {self.path}") from error
             raise
+
+    def _prove_writable(self) -> None:
+        """Write to the write-ahead log and the main file, and make all that was read durable."""
+        with self._transaction():
+            saved = self._save(self.state)
+            # A change of the credentials' protection may have been rolled back.
+            if self.credentials.follow(Frozen(self._writer)):
+                self.table_versions.update(tables.REPLICATED.keys())
+        self.state = saved
+        self.checkpoint()
         self._note()
         self._note_file.sync()
+
+    def resume(self) -> bool:
+        """Test whether a full disk has room again. Reads go on meanwhile.
+
+        Returns:
+            True if writes may continue. False if the database must be opened again first, because
+            it is read-only or closed, or a sync has failed.
+
+        Raises:
+            DatabaseFull: there is no room yet.
+            StorageError: the database has failed in another way.
+        """
+        if not self._engine.has_failed:
+            self._prove_writable()
+            return True
+        try:
+            self._engine.require_room()
+        except OSError as error:
+            raise translated(error, "write the database") from error
+        return False
 
     def _load_dump(self, mirror: Mirror) -> None:
         """Copy the zone's tables from MySQL into this database, if ``Mirror.check_start`` says so.
@@ -183,7 +246,8 @@ class Store(Purging, Replacing):
         self._recent = RecentRows()
         if self._mirror is not None:
             self._mirror.close()
-        self._engine.close()
+        with self._writer_lock:
+            self._engine.close()
         self._note_file.close()
 
     def abandon(self) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from contextlib import nullcontext, suppress
 
 from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, Forwarder
@@ -10,15 +11,21 @@ from oned.api.leader import Leader
 from oned.api.services import Services
 from oned.api.steps.request import Request
 from oned.errors import NotLeader
+from oned.fitness import outlook
+from oned.fitness.impairments import DATABASE
+from oned.fitness.overview import Overview
 from oned.model.access.callers import Caller
 from oned.model.calls import failures
-from oned.model.calls.failures import Failure, internal_error, transient
+from oned.model.calls.failures import Failure, FailureKind, internal_error, transient
 from oned.model.calls.registry import Where
 from oned.raft.types import RaftStatus, Role
 from oned.transactions.effects import PassToNewLeader
 
 SUCCESSOR_TIMEOUT_SECONDS = 3.0
 """How long a call waits for a new leader after this server has stepped down."""
+
+AFTER_TROUBLE_SECONDS = 10.0
+"""How long the leader's reads may still run here after the disks have recovered: an election."""
 
 
 class Routing:
@@ -30,6 +37,8 @@ class Routing:
 
     def __init__(self, services: Services, leader: Leader, forwarder: Forwarder) -> None:
         self._database = services.database
+        self._now = services.sources.now
+        self._troubled_until = -math.inf
         self._leader = leader
         self._forwarder = forwarder
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
@@ -39,7 +48,8 @@ class Routing:
 
         A follower forwards methods that only the leader may run. A read that must be linearizable
         is forwarded unless ``tables`` is ``LEADING`` or ``CURRENT``. Any other read is forwarded
-        only if ``tables`` is ``BEHIND``, and runs here if that fails.
+        only if ``tables`` is ``BEHIND``, and runs here if that fails. While full or failing disks
+        leave the zone without a leader, the leader's reads run here too.
 
         Raises:
             Failure: the call needs a leader, and there is none or it does not answer, or too many
@@ -48,6 +58,24 @@ class Routing:
         is_for_leader = request.method.where is Where.LEADER
         if tables is Tables.LEADING or (tables is Tables.CURRENT and not is_for_leader):
             return None
+        try:
+            return await self._route(request, caller, tables)
+        except Failure as failure:
+            if failure.kind is not FailureKind.TRANSIENT:
+                raise
+            zone = self._database.overview()
+            if cause := _disk_trouble(zone):
+                self._troubled_until = self._now() + AFTER_TROUBLE_SECONDS
+            is_plain_read = not (request.method.writes or request.envelope.linearizable)
+            if is_plain_read and self._now() < self._troubled_until:
+                return None
+            if cause and not outlook.leader_of(zone):
+                raise transient(f"{failures.NO_LEADER}: {cause}") from None
+            raise
+
+    async def _route(self, request: Request, caller: Caller, tables: Tables) -> bytes | None:
+        """Do the work of ``route`` for a call that this server may have to pass on."""
+        is_for_leader = request.method.where is Where.LEADER
         status = self._database.status()
         if is_for_leader and status.role is Role.FOLLOWER:
             turn = self._forwarder.turn
@@ -109,6 +137,17 @@ class Routing:
             is_slow=method.name in SLOW_METHODS,
             address=envelope.work.address,
         )
+
+
+def _disk_trouble(zone: Overview) -> str:
+    """Say which server cannot write its database, and why. Return "" if all can."""
+    causes = (
+        f"{server.name} {impairment.detail}"
+        for server in zone.servers
+        for impairment in server.impairments
+        if impairment.name == DATABASE.name
+    )
+    return next(causes, "")
 
 
 def _require_leader(status: RaftStatus) -> None:

@@ -92,6 +92,10 @@ class FitnessWatch:
         self._assessment.renew_facts(probe)
         self.exchange.broadcast()
 
+    def assess_now(self) -> None:
+        """Assess this server, and report to its peers, without waiting for the next round."""
+        self._tasks.spawn("fitness now", self._assess_and_act())
+
     def start(self) -> None:
         """Start the periodic assessment, and each probe's background task."""
         self._started = self._now()
