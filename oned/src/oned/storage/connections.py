@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 import threading
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -41,8 +40,7 @@ def connect_read_only(path: Path, **options: Any) -> SharedConnection:
 
     ``options`` are those of ``sqlite3.connect``.
     """
-    connect: Callable[[str], SharedConnection]
-    connect = partial(sqlite3.connect, uri=True, factory=SharedConnection, **options)
+    connect = partial(SharedConnection, uri=True, **options)
     connection = connect(f"file:{path}?mode=ro")
     try:
         connection.execute("PRAGMA schema_version").fetchall()
