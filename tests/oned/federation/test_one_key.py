@@ -1,18 +1,25 @@
 """A zone adopts a new ``one_key``, and stays in its federation."""
 
 import asyncio
+import re
 
 import pytest
 from lxml import etree
 
 from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables.levels import Level
+from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.federation import keys
 from oned.resources.zone import one_key
+from oned.storage import bootstrap
+from oned.storage.credentials import _Cipher
+from oned.storage.inspection import Frozen
 from tests.oned.federation.rejoining import VM, join, token_for
-from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario
+from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario, set_level
 from tests.oned.federation.world import Refused
 
 NEW = "n" * 32
+BASE64 = "[A-Za-z0-9+/]{22,}={0,2}"
 SECRET = "TEMPLATE/SECRET_ACCESS_KEY"
 
 
@@ -61,6 +68,70 @@ async def test_secrets_of_rows_and_of_the_log_reach_other_zones(world, number, r
     assert await behind.read(SECRET, "market.info", market, True) == "hidden"
     await zone("market.update", market, "SECRET_ACCESS_KEY=changed", 1)
     assert AttributeCipher(NEW).open(stored(zone, market)) == "changed"
+
+
+def opened_by(zone, key):
+    """Return the tables with an attribute or a credential that ``key`` alone decrypts."""
+    cipher = AttributeCipher(key)
+    credentials = _Cipher(cipher.keys)
+    tables = [name for (name,) in zone.rows("SELECT name FROM sqlite_master WHERE type = 'table'")]
+    stored = Frozen(zone.database.connection)
+    texts = {name: str(stored.rows(f"SELECT * FROM {name}")) for name in tables}
+    return {
+        name
+        for name, text in texts.items()
+        if credentials.has_marker(text) or any(map(cipher.open, re.findall(BASE64, text)))
+    }
+
+
+async def wait_for_migrations(zone):
+    while names := [name for (name,) in zone.rows("SELECT name FROM data_migrations")]:
+        for name in names:
+            await zone.changes.decide(DATA_MIGRATIONS[name].advance)
+
+
+@pytest.mark.parametrize("number", [0, 1], ids=["master", "slave"])
+@scenario
+async def test_the_former_key_opens_nothing_that_is_stored(world, number):
+    zones = await world.federate(2)
+    zone = zones[number]
+    uid = await add_user(zone, "alice")
+    await zone("user.update", uid, "SSH_PASSPHRASE=words", 1, session=ALICE)
+    market = await zone("market.allocate", MARKET)
+    vm = await zone("vm.allocate", f"{VM} CONTEXT=[PASSWORD=guest]", True)
+    await world.settle()
+    stale = await zone.read("TEMPLATE/SSH_PASSPHRASE", "user.info", uid)
+    head = zones[0].rows("SELECT MAX(sequence) FROM federation_log")
+    old = put_key(zone)
+    assert opened_by(zone, old) >= {"user_pool", "marketplace_pool", "vm_pool", "federation_log"}
+    await adopt(zone, old)
+    await zone.changes.decide(DATA_MIGRATIONS["credentials-again-vm-pool"].advance)
+    zone.fail_over()
+    await wait_for_migrations(zone)
+    assert opened_by(zone, old) == set()
+    assert zones[0].rows("SELECT MAX(sequence) FROM federation_log") == head
+
+    # A client may send back what it has read before.
+    await zone("user.update", uid, f'SSH_PASSPHRASE="{stale}"', 1, session=ALICE)
+    await world.settle()
+    assert opened_by(zone, old) == set()
+    assert await zone.read("TEMPLATE/CONTEXT/PASSWORD", "vm.info", vm, True) == "guest"
+    for each in zones:
+        assert await each.read(SECRET, "market.info", market, True) == "hidden"
+        assert await each.read("TEMPLATE/SSH_PASSPHRASE", "user.info", uid, True) == "words"
+
+
+@scenario
+async def test_a_key_that_was_replaced_before_the_upgrade_is_retired_by_it(world):
+    zone = world.add()
+    await zone("market.allocate", MARKET)
+    set_level(zone, Level.SHARED_FAULTS)
+    await adopt(zone, old := put_key(zone))
+    assert not zone.rows("SELECT name FROM data_migrations")
+    assert opened_by(zone, old) == {"marketplace_pool"}
+    zone.database.apply(bootstrap.raised(zone.database, Level.MAINTENANCE, zone.config))
+    await wait_for_migrations(zone)
+    assert opened_by(zone, old) == set()
 
 
 def certificate_key_opens(zone, key):

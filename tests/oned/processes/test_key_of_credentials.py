@@ -1,17 +1,22 @@
 """Real servers erase former credentials, and outlast a missing, replaced and lost one_key."""
 
+import gzip
 import re
 import shutil
 import time
 import xmlrpc.client
+from base64 import b64encode
 from contextlib import ExitStack
 from hashlib import sha256
+from urllib.request import Request, urlopen
 
 import pytest
 from lxml import etree
 
 from oned.cli.server import local_zone
+from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import at_rest
+from oned.storage.credentials import _Cipher
 from tests.oned.processes.local_zone import LocalZone
 from tests.oned.processes.sites import Sites
 
@@ -50,6 +55,14 @@ class Zone(LocalZone):
     def stores(self, secret):
         return any(secret.encode() in it.read_bytes() for it in self.directory.rglob("one.db*"))
 
+    def backup_opens_with(self, key):
+        """Return whether ``key`` decrypts a credential, and an attribute, of a new backup."""
+        url = self.leader()["endpoint"].replace("/RPC2", "/backup")
+        login = {"Authorization": f"Basic {b64encode(self.session.encode()).decode()}"}
+        with urlopen(Request(url, headers=login)) as response:
+            text = gzip.decompress(response.read()).decode()
+        return _Cipher(key.keys).has_marker(text), key.seal("guest") in text
+
     def restart_with(self, key):
         self.down()
         (self.directory / "one_key").write_text(key)
@@ -85,8 +98,14 @@ def test_the_life_of_the_key(zone):
     assert zone.call("vmpool.info", -2, -1, -1, -1).count(CONSOLE_PASSWORD) == 2
     assert zone.accepts(token) == {True}
 
+    zone.call("vm.allocate", "CPU=1 MEMORY=1 CONTEXT=[PASSWORD=guest]", True)
+    retired = AttributeCipher(key_file.read_text().strip())
+    assert zone.backup_opens_with(retired) == (True, True)
     key_file.write_text("2" * 32)
     zone.call("zone.adoptkey", 0, "", False)
+    assert zone.accepts(token) == {True}
+    until(lambda: "<NAME>" not in zone.call("zone.migrations", 0))
+    assert zone.backup_opens_with(retired) == (False, False)
     assert zone.accepts(token) == {True}
 
     zone.restart_with("3" * 32)

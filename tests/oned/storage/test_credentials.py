@@ -143,6 +143,30 @@ def test_no_statement_in_the_life_of_a_vm_has_its_password(zone):
     assert not [statement for statement in zone.log if reveals(statement)]
 
 
+@pytest.mark.parametrize("name", ["PASSWORD_BASE64", "CRYPTED_PASSWORD"])
+def test_no_statement_has_a_guests_password(zone, name):
+    guest = f'CONTEXT=[{name}="{SECRET}", ALL="$TEMPLATE"]'
+    zone.admin("template.allocate", text(f"NAME=a CPU=1 MEMORY=1 {guest}"))
+    zone.boot(guest)
+    zone.back_up()
+    assert zone.shown(f"TEMPLATE/CONTEXT/{name}", "vm", 0) == [SECRET]
+    assert any(work.get("context", {}).get(name) == SECRET for work in zone.works)
+    assert not [statement for statement in zone.log if reveals(statement)]
+
+
+def test_no_stored_object_has_the_answer_to_a_password_input(zone):
+    inputs = f'USER_INPUTS=[DB="M|password|Database||{SECRET}", SIZE="O|text|Size||big"]'
+    guest = f'{inputs} CONTEXT=[DB="$DB", URL="db://root:$DB@host", ALL="$TEMPLATE", SIZE="big"]'
+    zone.admin("template.allocate", text(f"NAME=a CPU=1 MEMORY=1 {guest}"))
+    zone.boot(f'{guest} DB="{SECRET}"')
+    assert zone.shown("TEMPLATE/CONTEXT/URL", "vm", 0) == [f"db://root:{SECRET}@host"]
+    assert not fsck.check(zone.stored)
+    stored = [zone.stored.rows(f"SELECT * FROM {table}") for table in REPLICATED]
+    assert not reveals(stored)
+    assert "M|password|Database||oned-sealed:" in str(stored)
+    assert "O|text|Size||big" in str(stored)
+
+
 KEYED = user_xml(password=f'{SECRET}"\\', driver="server_cipher")
 IN_TEMPLATE = (
     "<TOKEN_PASSWORD>{}</TOKEN_PASSWORD>",

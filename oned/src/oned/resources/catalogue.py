@@ -17,7 +17,7 @@ from oned.model.calls.registry import Registry
 from oned.model.pools import objects
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import levels, table
-from oned.resources.zone.credentials import conversion
+from oned.resources.zone.credentials import conversion, reencryption
 
 
 def _discover(package: ModuleType) -> Iterator[ModuleType]:
@@ -51,6 +51,7 @@ TABLES = tuple(sorted(table.DECLARED.values(), key=lambda each: (each.level, eac
 """Every declared table other than the pools."""
 
 conversion.declare_migrations([*TABLES, *(model.KIND.rows for model in MODELS)])
+reencryption.declare_migrations([model.KIND.rows for model in MODELS], TABLES)
 
 DATA_MIGRATIONS = dict(sorted(data_migrations.DECLARED.items()))
 """Every data migration, by name."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import partial
 from typing import TypeAlias
 
@@ -26,12 +26,16 @@ from oned.model.pools.paths import BodyPath
 from oned.model.tables import at_rest
 from oned.model.tables.entry import Row, Value
 from oned.model.tables.table import DECLARED
+from oned.template.user_inputs import UserInput
 
 Hide: TypeAlias = Callable[[str], str]
 _Rule: TypeAlias = Callable[[str, Hide], str]
 
 MATCHES_MAX = 4096
 """The most passwords that are looked for in one free text, such as a service's description."""
+
+ANSWERS_MAX = 64
+"""The most answers to password inputs that are looked for in the other items of a context."""
 
 _IDENTITY_DRIVERS = frozenset({users.LDAP_DRIVER, users.OIDC_DRIVER, "saml", "ssh", "x509"})
 """Their PASSWORD is a public name or key, which must survive the loss of ``one_key``."""
@@ -45,6 +49,13 @@ _USER_SECRETS = (
 )
 _GRAPHICS = BodyPath(None, "**/GRAPHICS")
 _CONSOLE_PASSWORD = BodyPath(None, "PASSWD")
+_GUEST_PASSWORDS = ("PASSWORD_BASE64", "CRYPTED_PASSWORD", "CRYPTED_PASSWORD_BASE64")
+"""Items of a context. Its PASSWORD is an encrypted attribute."""
+_GUEST_ELEMENTS = BodyPath(None, f"**/{'|'.join(_GUEST_PASSWORDS)}")
+_INPUTS = BodyPath(None, "**/USER_INPUTS")
+_CONTEXT = BodyPath(None, "**/CONTEXT")
+_OPENING = re.compile(r"<\w[^<>/]*+>")
+_DEFAULT_ANSWER = re.compile(r"\A(?:[^|]*+\|){4}(?P<secret>.+)", re.DOTALL)
 _DOCUMENT_TEXT = BodyPath(None, "TEMPLATE/BODY")
 _APP_TEMPLATES = BodyPath(None, "**/APPTEMPLATE64|VMTEMPLATE64")
 
@@ -103,13 +114,58 @@ def _elements(path: BodyPath, body: str, hide: Hide, rule: _Rule = _whole) -> st
 
 
 def _encoded(text: str, hide: Hide) -> str:
-    """Hide all of a base64 ``text`` if it encodes a template with a console's password."""
+    """Hide all of a base64 ``text`` if it encodes a template with a password."""
     try:
         decoded = base64.b64decode(text + "==").decode(errors="replace")
     except ValueError:
         return text
     has_password = _CONSOLE_PASSWORD.may_be_in(decoded) or _ASSIGNMENT.search(decoded)
-    return _whole(text, hide) if has_password else text
+    has_answer = _INPUTS.may_be_in(decoded) and "password" in decoded.lower()
+    return _whole(text, hide) if has_password or has_answer or _names_guests(decoded) else text
+
+
+def _names_guests(text: str) -> bool:
+    """Return True if ``text`` contains the name of a context item with a guest's password."""
+    return "PASSWORD" in text and any(name in text for name in _GUEST_PASSWORDS)
+
+
+def _leaves(body: str) -> Iterator[tuple[str, int, int]]:
+    """Yield the name of each childless element of an XML text, and the offsets of its text."""
+    for span in markup.descendants(body, _OPENING):
+        if offsets := xml.text_range(body, span):
+            yield body[span[0] + 1 : span[1] - 1], *offsets
+
+
+def _answers(body: str, hide: Hide) -> str:
+    """Hide the answers to USER_INPUTS of type password, their defaults, and copies in contexts."""
+    inputs = [range(start, end) for start, _, _, end in _INPUTS.spans(body)][:ANSWERS_MAX]
+    names = {
+        name
+        for vector in (body[place.start : place.stop] for place in inputs)
+        for name, start, end in _leaves(vector)
+        if UserInput.parse(vector[start:end]).kind.lower() == "password"
+    }
+    if not names:
+        return body
+    contexts = [range(start, end) for start, _, _, end in _CONTEXT.spans(body)][:ANSWERS_MAX]
+    changes = []
+    answers: dict[str, None] = {}
+    others = []
+    for name, start, end in _leaves(body):
+        text = body[start:end]
+        if name not in names or text == f"${name}":
+            others.append((start, end))
+        elif any(start in place for place in inputs):
+            changes.append((start, end, _matches(_DEFAULT_ANSWER, text, hide)))
+        elif text:
+            changes.append((start, end, _whole(text, hide)))
+            answers[text] = None
+    wanted = list(answers)[:ANSWERS_MAX]
+    for start, end in others:
+        text = body[start:end]
+        if any(start in place for place in contexts) and any(it in text for it in wanted):
+            changes.append((start, end, _whole(text, hide)))
+    return markup.spliced(body, sorted(changes))
 
 
 def _user(body: str, hide: Hide) -> str:
@@ -132,7 +188,11 @@ def _copies(text: str, hide: Hide) -> str:
 
 
 def _consoles(body: str, hide: Hide) -> str:
-    """Hide GRAPHICS/PASSWD and its copies in an object's XML."""
+    """Hide GRAPHICS/PASSWD, the guest's passwords, and their copies in an object's XML."""
+    if _names_guests(body):
+        body = _elements(_GUEST_ELEMENTS, body, hide)
+    if "USER_INPUTS" in body:
+        body = _answers(body, hide)
     if "PASSWD" in body:
         vectors = [
             (start, end, _elements(_CONSOLE_PASSWORD, body[start:end], hide))
@@ -185,8 +245,10 @@ def _may_have_console(text: str) -> bool:
 
 
 def _order(text: str, hide: Hide) -> str:
-    """Hide the consoles' passwords in the JSON of an order or an operation."""
-    return _json(text, hide, rule=_copies) if _may_have_console(text) else text
+    """Hide the consoles' and guests' passwords in the JSON of an order or an operation."""
+    if _may_have_console(text) or _names_guests(text):
+        return _json(text, hide, opaque=_GUEST_PASSWORDS, rule=_copies)
+    return text
 
 
 def _shared_admin(text: str, hide: Hide) -> str:

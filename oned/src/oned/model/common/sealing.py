@@ -2,7 +2,7 @@
 
 The database never holds the key, only its *mark*: a constant encrypted with it. A server with the
 wrong key detects that, and refuses to write values that no other server could read. Former keys are
-stored encrypted with the current one, so that nothing has to be encrypted again.
+stored encrypted with the current one, so that what they have encrypted stays readable.
 """
 
 from __future__ import annotations
@@ -54,9 +54,11 @@ def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
     if call.caller.is_admin:
         return
     for path in encrypted_paths(call, kind):
-        added = set(encryption.values(new, [path])) - set(encryption.values(old, [path]))
+        known = encryption.values(old, [path])
+        added = set(encryption.values(new, [path])) - set(known)
         cipher = (find_key(call) or call.reader.cipher) if added else None
-        if cipher and any(cipher.open(value) is not None for value in added):
+        # A client may have read a known value before it was encrypted with a new key.
+        if cipher and set(map(cipher.open, added)) - {None, *map(cipher.open, known)}:
             raise internal_error(f"Give {path} in clear text, not encrypted", attribute=path)
 
 

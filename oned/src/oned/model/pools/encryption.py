@@ -11,6 +11,7 @@ from __future__ import annotations
 import base64
 import binascii
 import hmac
+import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 
@@ -23,6 +24,7 @@ from oned.template.attributes import Value, check_value
 
 KEY_LENGTH = 32
 _BLOCK = 16
+_BASE64 = re.compile(r"[A-Za-z0-9+/]{22,}+={0,2}")
 
 
 class AttributeCipher:
@@ -48,13 +50,33 @@ class AttributeCipher:
         return hmac.digest(self._signing_key, text.encode(), "sha256").hex()
 
     def seal(self, text: str) -> str:
-        """Encrypt ``text``, unless it is empty or encrypted already."""
-        if not text or self.open(text) is not None:
+        """Encrypt ``text`` with the current key, unless it is empty or encrypted with that key.
+
+        A text that a former key has encrypted is decrypted first.
+        """
+        if not (clear := self.open(text) or text):
             return text
         padder = PKCS7(8 * _BLOCK).padder()
         encryptor = self._ciphers[0].encryptor()
-        padded = padder.update(text.encode()) + padder.finalize()
+        padded = padder.update(clear.encode()) + padder.finalize()
         return base64.b64encode(encryptor.update(padded) + encryptor.finalize()).decode()
+
+    def renewed_in(self, text: str) -> str:
+        """Return ``text`` with each value in it that a former key has encrypted encrypted anew.
+
+        This includes values in a document that ``text`` holds in base64, such as a hook's argument.
+        """
+        return _BASE64.sub(self._renewed, text) if len(self.keys) > 1 else text
+
+    def _renewed(self, match: re.Match[str]) -> str:
+        """Return a matched base64 text without a value under a former key."""
+        if self.open(match[0]):
+            return self.seal(match[0])
+        with suppress(ValueError):
+            document = base64.b64decode(match[0], validate=True).decode()
+            if (renewed := self.renewed_in(document)) != document:
+                return base64.b64encode(renewed.encode()).decode()
+        return match[0]
 
     def open(self, value: str) -> str | None:
         """Decrypt ``value``; None if none of the keys encrypted it."""

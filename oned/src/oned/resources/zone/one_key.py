@@ -1,6 +1,7 @@
 """Implements ``one.zone.adoptkey``, which switches the zone to the leader's new file ``one_key``.
 
-That key encrypts the secret attributes. Former keys are stored, so that old values stay readable.
+That key encrypts the secret attributes, and ``reencryption`` converts the stored ones. Former keys
+are kept for what lies outside the database, such as the records in backups of VMs.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from oned.model.tables import attributes, counters
 from oned.model.tables.levels import Level
 from oned.resources.federation import certificates
 from oned.resources.vms.model import Vm
+from oned.resources.zone.credentials import reencryption
 
 FORMER_MAX = 64
 """Keys that a zone can replace. Each is tried on a value that the newer ones do not decrypt."""
@@ -39,7 +41,7 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
     """Make the leader's key file the zone's key, and return the zone's ID.
 
     The former key comes from ``old_key`` or the leader's memory, and stays usable for decryption.
-    ``is_lost`` permits the change without it. A repetition only warns.
+    ``is_lost`` permits the change without it. A repetition warns, and encrypts everything again.
 
     Raises:
         Failure: the caller is no administrator, ``oid`` is another zone, there is no new key, the
@@ -66,6 +68,9 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
                 " new one on every server first. A key that was declared lost cannot be added"
             )
         call.warn("The leader's file one_key is the zone's key already.")
+        if len(present.keys) > 1:
+            with Draft(call) as draft:
+                reencryption.begin(draft)
         return oid
     old = sealing.completed(call.reader, supplied or call.reader.cipher)
     if old is None and (supplied or not is_lost):
@@ -110,11 +115,14 @@ def _store(call: Call, cipher: AttributeCipher) -> None:
     """Make ``cipher`` the zone's key in the database.
 
     Stores its former keys, and a check value by which servers verify their key file. The private
-    key that identifies the zone in a federation, if any, is re-encrypted.
+    key that identifies the zone in a federation, if any, is re-encrypted at once, and all else by
+    data migrations.
     """
     with Draft(call) as draft:
         draft.put(attributes.ROWS, sealing.key_mark(cipher))
         draft.put(attributes.ROWS, sealing.former_keys(cipher))
+        if len(cipher.keys) > 1:
+            reencryption.begin(draft)
         if protection.is_on(call.reader):
             # Every decision waits for this row, so none reads with one key and writes with another.
             draft.overwrite(attributes.ROWS, protection.ON)

@@ -25,8 +25,8 @@ _KEY_FILE_BYTES = 4096
 def adopt_key(session: Session, *, zoneid: str | None, old: BinaryIO | None, lost: bool) -> None:
     """Make the zone use the new one_key that you have put on every server.
 
-    The zone keeps the former key, encrypted with the new one, so all attributes stay readable.
-    Logins to the console end.
+    The zone then encrypts its stored secrets again, as 'onezone migrations' shows. It keeps the
+    former key, encrypted with the new one, for backups of VMs. Logins to the console end.
     """
     if (old is not None) == lost:
         raise CommandError("Give the former key with --old, or use --lost.")

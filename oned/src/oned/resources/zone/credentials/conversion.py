@@ -36,7 +36,7 @@ def begin(call: Call) -> None:
         draft.put(attributes.ROWS, protection.ON)
         draft.put(attributes.ROWS, sealing.key_mark(sealing.zones_key(call)))
         for name, migration in sorted(DECLARED.items()):
-            if name.startswith(CREDENTIAL_MIGRATIONS):
+            if name.startswith(CREDENTIAL_MIGRATIONS) and not migration.is_automatic:
                 # A table that is empty now may get a row from a change that is still in flight.
                 draft.put(PROGRESS, migration.start(call.reader) or Progress(name, "", 0, 0))
 
