@@ -168,6 +168,26 @@ async def test_a_flood_removes_only_its_own_oldest_records(trail, database):
     assert database.applied == before
 
 
+async def test_records_of_rights_are_dropped_last(trail, database):
+    await trail.call("user.addgroup", 2, 0)
+    await trail.call("user.update", 2, "NOTE=a", 1)
+    await trail.call("acl.addrule", "100000002", "1400000000", "1")
+    fill(database, 1500, 0, 0)
+    await trim(trail)
+    calls = [json.loads(it.details)["call"] for it in RECORDS.find(database)]
+    assert [it for it in calls if it.startswith("one.")] == [
+        *["one.user.allocate"] * 2,
+        *("one.user.addgroup", "one.acl.addrule"),
+    ]
+    granted = next(it for it in RECORDS.find(database) if "addgroup" in it.details)
+    first = records.last_id(database) + 1
+    copies = [granted._replace(id=first + number) for number in range(4000)]
+    database.apply(Change(tuple(map(RECORDS.insert, copies))))
+    await trim(trail)
+    assert RECORDS.get(database, granted.id) is None
+    assert sum(len(it.details) for it in RECORDS.find(database, limit=None)) < 2**20
+
+
 async def test_old_records_go_but_no_id_is_used_again(server, database, clock):
     trail = Trail(server)
     fill(database, 2, 2, 1, age=31 * DAY)

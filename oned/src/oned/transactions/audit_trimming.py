@@ -1,7 +1,8 @@
 """Deletes audit records that exceed the configured age or total size.
 
 The leader does this in small batches. Sizes are counted by *share*: a group, a user, and whether
-the records are notes, which describe calls that changed nothing.
+the records are notes, which describe calls that changed nothing. A share loses its records of
+rights last, so that who made a user an administrator outlasts routine changes.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from collections import Counter
 from collections.abc import AsyncIterator
 from typing import Any
 
-from oned.model.audit import shares
+from oned.model.audit import rights, shares
 from oned.model.audit.records import RECORDS
 from oned.model.audit.shares import Share
 from oned.model.calls.call import Call
@@ -31,9 +32,13 @@ FILL = 0.9
 ROW_BYTES = 32
 """The estimated size of a record without its two text columns."""
 
+_DETAILED_RECORDS = 250
+"""The records in a step that parses their details."""
+
 _ROWS = (
     "SELECT id, time, group_id, caller_id, is_note,"
-    " length(CAST(objects AS BLOB)) + length(CAST(details AS BLOB)) + ?"
+    " length(CAST(objects AS BLOB)) + length(CAST(details AS BLOB)) + ?,"
+    " CASE WHEN ? THEN details END"
     " FROM audit_records WHERE id > ? AND id <= ? ORDER BY id LIMIT ?"
 )
 _DELETE = rows.loose(RECORDS.name, "DELETE FROM audit_records WHERE id BETWEEN ? AND ?")
@@ -58,7 +63,7 @@ class Trimmer:
         """
         services = self._services
         async for batch in self._steps(self._counted, logged):
-            for _, _, *share, size in batch:
+            for _, _, *share, size, _ in batch:
                 self._used[tuple(share)] += size
         self._counted = logged
         settings = services.config.audit
@@ -74,24 +79,35 @@ class Trimmer:
             self._aged_at = now
             oldest = leaps.recorded(services.now() - settings.days * 86400)
         if excess or oldest:
-            async for batch in self._steps(0, logged - 1):
-                if ranges := self._choose(batch, excess, oldest):
-                    await self._changes.decide(trim_audit, ranges)
-                if not (excess or oldest):
-                    break
-            self._used = +self._used
+            await self._delete(logged - 1, excess, oldest, spares_rights=bool(excess))
+        if excess:
+            await self._delete(logged - 1, excess, 0, spares_rights=False)
+
+    async def _delete(
+        self, last: int, excess: Counter[Share], oldest: int, *, spares_rights: bool
+    ) -> None:
+        """Delete the records up to the ID ``last`` that ``_choose`` selects, oldest first."""
+        async for batch in self._steps(0, last, has_details=spares_rights):
+            if ranges := self._choose(batch, excess, oldest):
+                await self._changes.decide(trim_audit, ranges)
+            if not (excess or oldest):
+                break
+        self._used = +self._used
 
     def _choose(self, batch: list[Any], excess: Counter[Share], oldest: int) -> list[list[int]]:
         """Return the inclusive ID ranges of the records in a batch that are to be deleted.
 
         These are the records from before the time ``oldest``, and those whose share has bytes in
-        ``excess``. Their sizes are subtracted from ``excess`` and from the counted usage.
+        ``excess``, unless they come with details that show a change of rights. Their sizes are
+        subtracted from ``excess`` and from the counted usage.
         """
         ranges: list[list[int]] = []
         is_adjacent = False
-        for number, time, gid, uid, is_note, size in batch:
+        for number, time, gid, uid, is_note, size, details in batch:
             share = gid, uid, is_note
-            if time >= oldest and share not in excess:
+            if time >= oldest and (
+                share not in excess or (details and rights.are_changed(details))
+            ):
                 is_adjacent = False
                 continue
             if not is_adjacent:
@@ -103,13 +119,17 @@ class Trimmer:
                 del excess[share]
         return ranges
 
-    async def _steps(self, after: int, last: int) -> AsyncIterator[list[Any]]:
+    async def _steps(
+        self, after: int, last: int, *, has_details: bool = False
+    ) -> AsyncIterator[list[Any]]:
         """Yield the records with ``after < id <= last`` in batches, and sleep after each batch.
 
-        A record is given as (ID, time, group ID, caller ID, is_note, size in bytes).
+        A record is given as (ID, time, group ID, caller ID, is_note, size in bytes, details). The
+        details are None without ``has_details``.
         """
         database = self._services.database
-        while batch := database.reader.rows(_ROWS, (ROW_BYTES, after, last, STEP_RECORDS)):
+        limit = _DETAILED_RECORDS if has_details else STEP_RECORDS
+        while batch := database.reader.rows(_ROWS, (ROW_BYTES, has_details, after, last, limit)):
             yield batch
             after = int(batch[-1][0] or 0)
             await asyncio.sleep(PAUSE_SECONDS)
