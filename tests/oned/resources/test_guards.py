@@ -11,6 +11,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import guards
+from oned.model.pools.objects import MODELS
 from oned.resources.accounts import groups
 from oned.resources.clusters import Cluster
 from oned.resources.hosts.model import Host
@@ -88,6 +89,29 @@ def test_what_protects_is_kept_and_what_grants_is_not(zone, noun, name, value, i
         assert update(zone, noun, text, how).get(name) == (value if is_kept else "")
     assert not update(zone, noun, f'{name}=""', APPEND).get(name)
     assert not update(zone, noun, "NOTE=a", REPLACE).get(name)
+
+
+@pytest.mark.parametrize("caller", [ONEADMIN, ALICE, SUNSTONE], ids=["admin", "owner", "service"])
+def test_the_key_of_a_users_guests_is_kept_whoever_updates(zone, caller):
+    update(zone, "user", "TOKEN_PASSWORD=key", APPEND)
+    assert update(zone, "user", "NOTE=a", REPLACE, caller).get("TOKEN_PASSWORD") == "key"
+    assert not update(zone, "user", 'TOKEN_PASSWORD=""', REPLACE, caller).get("TOKEN_PASSWORD")
+
+
+@pytest.mark.parametrize(
+    ("kind", "name"), [(kind, name) for kind, names in guards.GENERATED.items() for name in names]
+)
+def test_only_an_explicit_update_removes_what_the_zone_has_generated(zone, kind, name):
+    noun, model = kind.name.lower(), MODELS[kind]
+    if noun == "vrouter":
+        zone(ONEADMIN, "one.vrouter.allocate", TemplateArgument.parse("NAME=router"))
+    oid = OBJECTS.get(noun, (model, 0))[1]
+    value = "http://front-end/RPC2" if name == "ENDPOINT" else "7"
+    with zone.draft() as draft:
+        draft.edit(model, oid).template.set(name, value)
+    for text, is_kept in (("NOTE=a", True), (f'{name}=""', False), ("NOTE=b", False)):
+        zone(ONEADMIN, f"one.{noun}.update", oid, TemplateArgument.parse(text), REPLACE)
+        assert (model.load(zone, oid).template.get(name) == value) == is_kept
 
 
 def test_the_warning_says_how_to_remove_a_guard(zone):

@@ -2,11 +2,12 @@
 
 A *guard* is an attribute that protects something, such as a second factor or a spoofing filter. It
 ends only when an update names it, for example with an empty value. Secrets that the caller cannot
-read are kept in the same way, because a client could not send them back.
+read are kept in the same way, because a client could not send them back, and so are the
+``GENERATED`` values.
 
 Some attributes are left out on purpose. GROUP_DN, OIDC_GROUP, SAFE_DIRS and VM_USE_OPERATIONS grant
-access, so omitting them must revoke it. RESTRICTED_DIRS and KEEP_LAST have safe defaults. Bandwidth
-limits protect neither access nor data.
+access, so omitting them must revoke it. RESTRICTED_DIRS and KEEP_LAST have safe defaults. So do a
+group's views and an image's DEV_PREFIX. Bandwidth limits protect neither access nor data.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from oned.template import Template, Vector, types
 
 @dataclass(frozen=True, slots=True)
 class Update:
-    """The template of the object ``oid`` before and after an update, and the update's syntax."""
+    """The template of the object ``oid`` before and after an update, its syntax and its mode."""
 
     caller: Caller
     oid: int
@@ -36,6 +37,7 @@ class Update:
     new: Template
     default_umask: int = 0
     was_xml: bool = False
+    is_append: bool = False
 
     def stored(self, path: str) -> str:
         """Return the old value of ``NAME`` or ``VECTOR/ITEM``, or "" if there is none."""
@@ -73,12 +75,13 @@ def keep(
     new: Template,
     *,
     was_xml: bool = False,
+    is_append: bool = False,
 ) -> None:
     """Copy the ``guards`` that ``new`` omits from ``old``, and add warnings to the call's reply."""
     for guard in guards:
         if guard.path.partition("/")[0] not in old:
             continue
-        update = Update(call.caller, oid, old, new, call.config.default_umask, was_xml)
+        update = Update(call.caller, oid, old, new, call.config.default_umask, was_xml, is_append)
         if guard.only_warns(update):
             if restore(replace(update, new=new.copy()), guard):
                 call.warn(f"{guard.path} was omitted, and is removed")
@@ -157,7 +160,8 @@ def _is_strict_umask_dropped(update: Update, path: str) -> bool:
     """
     default = update.default_umask
     umask = preferences.umask(update.old, default)
-    is_reset = TOKEN_PASSWORD in update.new and _changes_only(update, path)
+    is_sent_back = TOKEN_PASSWORD in update.new and not update.is_append
+    is_reset = is_sent_back and _changes_only(update, path)
     return bool(umask & ~default) and not is_reset
 
 
@@ -210,11 +214,6 @@ def _can_boot_securely(update: Update, path: str) -> bool:
     )
 
 
-def _is_tenant(update: Update, _path: str) -> bool:
-    """Return True if the caller is no administrator."""
-    return not update.caller.is_admin
-
-
 def _is_other_tenant(update: Update, _path: str) -> bool:
     """Return True if the caller is neither an administrator nor the updated user."""
     return not update.caller.is_admin and update.caller.uid != update.oid
@@ -239,7 +238,22 @@ USER_SECRETS = (
 )
 """What ``disclosure`` hides. It is restored first, so that other guards compare real values."""
 
-BY_TYPE: Mapping[ObjectType, tuple[Guard, ...]] = {
+GENERATED: Mapping[ObjectType, tuple[str, ...]] = {
+    ObjectType.USER: (TOKEN_PASSWORD, "ADOPTED"),
+    ObjectType.GROUP: ("ADOPTED",),
+    ObjectType.ZONE: ("ENDPOINT",),
+    ObjectType.VROUTER: ("TEMPLATE_ID",),
+    ObjectType.IMAGE: (
+        *("SAVED_VM_ID", "SAVED_DISK_ID", "SAVED_IMAGE_ID", "FROM_BACKUP_DS"),
+        *("FROM_APP", "FROM_APP_NAME", "FROM_APP_MD5"),
+    ),
+}
+"""What the zone writes into a template once, and cannot work out again. It is kept whoever updates.
+
+Values that the zone refreshes, such as a host's ARCH or FENCE_STATE, need no entry.
+"""
+
+_PROTECTING: Mapping[ObjectType, tuple[Guard, ...]] = {
     ObjectType.USER: (
         *USER_SECRETS,
         Guard("UMASK", _is_strict_umask_dropped),
@@ -262,11 +276,22 @@ BY_TYPE: Mapping[ObjectType, tuple[Guard, ...]] = {
     ),
     ObjectType.IMAGE: (Guard("READONLY", _is_on), Guard("PERSISTENT_TYPE")),
     ObjectType.MARKETPLACE: (
-        Guard("ACCESS_KEY_ID", _is_tenant, is_quiet=True),
-        Guard("SECRET_ACCESS_KEY", _is_tenant, is_quiet=True),
+        Guard("ACCESS_KEY_ID", is_quiet=True),
+        Guard("SECRET_ACCESS_KEY", is_quiet=True),
     ),
 }
-"""The guards of each resource's method ``update``."""
+
+BY_TYPE: Mapping[ObjectType, tuple[Guard, ...]] = {
+    kind: (
+        *_PROTECTING.get(kind, ()),
+        *(Guard(it, is_quiet=True) for it in GENERATED.get(kind, ())),
+    )
+    for kind in {**_PROTECTING, **GENERATED}
+}
+"""The guards of each resource's method ``update``.
+
+Generated values come last, because other guards look at whether the client has sent them.
+"""
 
 OF_MACHINE = (
     _CONSOLE_PASSWORD,

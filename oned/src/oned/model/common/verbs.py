@@ -271,7 +271,15 @@ def register_update(
         if guarded := restricted(call, resource.kind):
             _keep_restricted(guarded, new, target.template)
         if kept:
-            guards.keep(call, kept, target.oid, target.template, new, was_xml=given.was_xml)
+            guards.keep(
+                call,
+                kept,
+                target.oid,
+                target.template,
+                new,
+                was_xml=given.was_xml,
+                is_append=how == APPEND,
+            )
         resource.before_update(call, target, new)
         if guarded and (path := _changed_restricted(call, resource, target.template, new)):
             wrong = "User Template includes a" if how == APPEND else "Tried to change"
