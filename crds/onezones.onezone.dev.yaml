@@ -91,9 +91,9 @@ spec:
                 type: integer
               profile:
                 type: string
-                description: 'Production: HTTPS, protected credentials, sealed nightly backups and a retention,
-                  unless the applied manifest sets those fields. Setting it restarts the servers one by
-                  one, twice. Removing it undoes nothing.'
+                description: 'Production: HTTPS, protected credentials, sealed nightly backups, a retention
+                  and strictTokenExpiry, unless the applied manifest sets those fields. Setting it restarts
+                  the servers one by one, twice. Removing it undoes nothing.'
                 enum:
                 - Production
               allowEven:
@@ -4036,6 +4036,11 @@ spec:
                 type: integer
                 description: Characters that a new password needs; existing ones keep working. A change
                   restarts the servers one by one.
+              strictTokenExpiry:
+                type: boolean
+                description: 'Tokens that an expiring login token creates expire with it, and it cannot
+                  change its user''s password or second factor. Absent: true with the profile, otherwise
+                  false. A change restarts the servers one by one.'
               tenantNamespaces:
                 description: Other namespaces whose fixtures may use this zone. They must have a loginSecretRef.
                 maxItems: 1024

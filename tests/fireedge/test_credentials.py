@@ -1,6 +1,7 @@
 """Logins and second factors through FireEdge's REST API, before and after the zone is protected.
 
-Only FireEdge's server has to be built. The requests are those that its pages send.
+The zone has STRICT_TOKEN_EXPIRY. Only FireEdge's server has to be built. The requests are those
+that its pages send.
 """
 
 import base64
@@ -23,6 +24,7 @@ from lab import slapd
 from lab.processes import wait_until
 from oned.api.logins.ldap.client import ldap3
 from oned.cli.server.local_zone import LocalZone
+from oned.config import profile
 from tests.console.demo import Demo
 from tests.fireedge.cloud import find, shown
 from tests.fireedge.server import FireEdge
@@ -111,7 +113,8 @@ def demo(ldap_conf, tmp_path_factory):
     demo = Demo(tmp_path_factory.mktemp("demo"), dict(os.environ))
     LocalZone(demo.directory).prepare(3, base_port=None, election_timeout_ms=None)
     for path in demo.directory.glob("*/oned.conf"):
-        path.write_text(f'{path.read_text()}\nDEFAULT_AUTH=ldap\nLDAP_AUTH_CONF="{ldap_conf}"\n')
+        text = profile.with_token_rule(path.read_text())
+        path.write_text(f'{text}\nDEFAULT_AUTH=ldap\nLDAP_AUTH_CONF="{ldap_conf}"\n')
     try:
         # Only a new demo is protected from the start.
         demo.python("-m", "oned", "zone", "up", "--dir", str(demo.directory))
@@ -181,6 +184,11 @@ def test_a_token_logs_in_until_it_is_deleted(fireedge, tenant):
     assert Login(fireedge, tenant.name, token).status == OK
     tenant.call("POST", "user/login", user=tenant.name, token=token, expire=0)
     assert Login(fireedge, tenant.name, token).status == REFUSED
+
+
+def test_a_token_outlasts_fireedges_own(demo, tenant, uid):
+    tenant.call("POST", "user/login", user=tenant.name, expire=-1)
+    assert shown(demo, "user", uid, "LOGIN_TOKEN/EXPIRATION_TIME") == ["-1"]
 
 
 @pytest.mark.parametrize("labels", ["", json.dumps('{"$web":{},"$db":{}}')], ids=["bare", "labels"])

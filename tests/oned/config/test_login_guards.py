@@ -9,6 +9,7 @@ from oned.config.reader import parse_config
 
 TLS = "API_TLS=[CERTIFICATE=/a, KEY=/b"
 LENGTH = attrgetter("min_password_length")
+STRICT = attrgetter("strict_token_expiry")
 HSTS = attrgetter("api_tls.hsts_seconds")
 
 
@@ -22,6 +23,9 @@ HSTS = attrgetter("api_tls.hsts_seconds")
         ("OIDC=[MIN_PASSWORD_LENGTH=12]", LENGTH, 12),
         ("MIN_PASSWORD_LENGTH=1 MIN_PASSWORD_LENGTH=12", LENGTH, 12),
         ("MIN_PASSWORD_LENGTH=12 MIN_PASSWORD_LENGTH=1", LENGTH, 12),
+        ("STRICT_TOKEN_EXPIRY=maybe", STRICT, True),
+        ("STRICT_TOKENS=YES", STRICT, True),
+        ("STRICT_TOKEN_EXPIRY=NO STRICT_TOKEN_EXPIRY=YES", STRICT, True),
         (f"{TLS}, HSTS_MAX_AGE=long]", HSTS, 3600),
         (f"{TLS}, HSTS_MAX_AGE=0, HSTS_MAX_AGE=9]", HSTS, 3600),
         (f"{TLS}, HSTS=600]", HSTS, 600),

@@ -41,6 +41,7 @@ def test_the_profile_is_the_table_in_the_contracts():
         "sealing": {} if spec.sealing.secret_ref.name == SECRET else None,
         "backups": {"hour": int(hour), "kept": spec.backup.retention.last},
         "retention": {name.upper(): days for name, days in spec.retention},
+        "tokens": {} if spec.strict_token_expiry else None,
     }
     assert spec.backup.storage.volume.claim_name == CLAIM
     with_bucket = stored(PROFILE | {"backup": {"storage": BUCKET}}).with_profile().spec.backup

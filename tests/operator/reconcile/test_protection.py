@@ -92,6 +92,21 @@ def test_the_servers_read_the_minimum_length_and_hsts():
     assert (config.min_password_length, config.api_tls.hsts_seconds) == (15, 2**31 - 1)
 
 
+@pytest.mark.parametrize(
+    ("spec", "line"),
+    [
+        ({}, None),
+        ({"strictTokenExpiry": True}, "YES"),
+        ({"profile": "Production"}, "YES"),
+        ({"profile": "Production", "strictTokenExpiry": False}, "NO"),
+    ],
+)
+def test_the_profile_makes_the_expiry_of_tokens_strict_unless_the_spec_objects(spec, line):
+    config = parse_config(build_oned_conf(build_zone(**spec).with_profile()))
+    assert (config.attributes.get("STRICT_TOKEN_EXPIRY") or None) == line
+    assert config.strict_token_expiry == (line == "YES")
+
+
 def test_the_operator_verifies_the_servers_hashes():
     stored = passwords.HashInput.seeded("a" * 64, "seed").compute()
     assert salted_hashes.is_salted(stored)

@@ -31,7 +31,7 @@ class _Guard:
         field: the dataclass field that declares it.
         synonyms: a pattern for names that stand for it, but are not spelt like it.
         fallback: applies if a value cannot be read, or if texts conflict. Among numbers, the
-            largest applies.
+            largest applies, and YES before NO.
     """
 
     holder: str
@@ -42,6 +42,7 @@ class _Guard:
 
 _GUARDS = {
     "MIN_PASSWORD_LENGTH": _Guard("", "min_password_length", "PASS.*LEN|LEN.*PASS", 64),
+    "STRICT_TOKEN_EXPIRY": _Guard("", "strict_token_expiry", "STRICT.*TOKEN|TOKEN.*STRICT", True),
     # Only an hour, because browsers would remember a wrong guess.
     "API_TLS/HSTS_MAX_AGE": _Guard("api_tls", "hsts_seconds", "HSTS", 3600),
     # A guessed requirement could suspend accounts.
@@ -74,7 +75,7 @@ def fail_closed(values: dict[str, Any], attributes: Template, findings: Findings
         outcome = "every single sign-on is refused"
         if isinstance(chosen, int):
             chosen = max(guard.fallback if value is None else value for _, value in readings)
-            outcome = f"{chosen} applies"
+            outcome = f"{declared.metadata[METADATA].kind.format(chosen)} applies"
         if guard.holder:
             values[guard.holder] = replace(holder, **{guard.field: chosen})
         else:

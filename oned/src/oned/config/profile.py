@@ -7,9 +7,10 @@ lacks. The operator has its own copy; tests compare both with docs/development/c
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from enum import StrEnum
 from types import MappingProxyType
+from typing import NamedTuple
 
 from oned.config.settings import Config
 from oned.template import with_attributes
@@ -23,6 +24,7 @@ class Protection(StrEnum):
     SEALING = "sealing"
     BACKUPS = "backups"
     RETENTION = "retention"
+    TOKENS = "tokens"
 
 
 RETENTION: Mapping[str, int] = MappingProxyType(
@@ -55,6 +57,58 @@ def with_retention(text: str) -> str:
     """Return the oned.conf ``text`` with the profile's RETENTION. Raises ``TemplateError``."""
     items = ", ".join(f"{name} = {days}" for name, days in RETENTION.items())
     return with_attributes(text, f"RETENTION = [ {items} ]", ["RETENTION"])
+
+
+def has_token_rule(config: Config) -> bool:
+    """Return True if somebody has chosen a value of STRICT_TOKEN_EXPIRY, even NO."""
+    return config.strict_token_expiry or "STRICT_TOKEN_EXPIRY" in config.attributes
+
+
+def with_token_rule(text: str) -> str:
+    """Return the oned.conf ``text`` with STRICT_TOKEN_EXPIRY on. Raises ``TemplateError``."""
+    return with_attributes(text, "STRICT_TOKEN_EXPIRY = YES", ["STRICT_TOKEN_EXPIRY"])
+
+
+class Setting(NamedTuple):
+    """An attribute of oned.conf that the profile adds, unless somebody has chosen its value.
+
+    Attributes:
+        effect: what it makes a server do, as a phrase that follows "to".
+    """
+
+    name: str
+    is_chosen: Callable[[Config], bool]
+    added_to: Callable[[str], str]
+    effect: str
+
+
+SETTINGS = (
+    Setting(
+        "RETENTION",
+        has_retention,
+        with_retention,
+        f"purge VMs {RETENTION['DONE_VM_DAYS']} days after their end, history after"
+        f" {RETENTION['HISTORY_DAYS']} days, and accounting after {RETENTION['ACCOUNTING_DAYS']}",
+    ),
+    Setting(
+        "STRICT_TOKEN_EXPIRY",
+        has_token_rule,
+        with_token_rule,
+        "stop expiring login tokens from renewing themselves",
+    ),
+)
+
+
+def missing(config: Config) -> list[Setting]:
+    """Return the profile's settings for which nobody has chosen a value."""
+    return [setting for setting in SETTINGS if not setting.is_chosen(config)]
+
+
+def with_settings(text: str, config: Config) -> str:
+    """Return oned.conf's ``text`` with the ``missing`` settings. Raises ``TemplateError``."""
+    for setting in missing(config):
+        text = setting.added_to(text)
+    return text
 
 
 def is_on_loopback(config: Config) -> bool:

@@ -428,6 +428,7 @@ class Config:
     oidc: OidcSettings = section("OIDC", OidcSettings)
     cloud_metrics: CloudMetricsSettings = section("CLOUD_METRICS", CloudMetricsSettings)
     min_password_length: int = lenient("MIN_PASSWORD_LENGTH", types.Integer(1, 64), 1)
+    strict_token_expiry: bool = lenient("STRICT_TOKEN_EXPIRY", types.BOOLEAN, False)
 
     @property
     def api_scheme(self) -> str:

@@ -20,6 +20,7 @@ from oned.api.server import Internals
 from oned.console.viewer import Viewer, catch_up
 from oned.console.views.base import Json
 from oned.model.accounts import second_factors as factors
+from oned.model.accounts.users import NEVER
 from oned.model.calls.failures import Code, Failure
 from oned.resources.accounts import revocations
 from oned.resources.accounts.second_factors import ATTEMPTS, Verdict
@@ -55,7 +56,7 @@ class SecondFactors:
 
         Raises:
             Refusal: the user has a kind of factor that the console cannot check. This is audited.
-                Also if this server cannot decrypt the factor.
+                Also if this server cannot decrypt the factor, or an expiring token would enrol one.
         """
         services = self._services
         user = holder.user
@@ -65,6 +66,9 @@ class SecondFactors:
                 raise Refusal.of(LacksKey())
             self._record(holder, address, "UNSUPPORTED_FACTOR")
             raise Refusal(403, _UNSUPPORTED)
+        is_expiring = holder.token is not None and holder.token.expires != NEVER
+        if not secret and is_expiring and services.config.strict_token_expiry:
+            raise Refusal(403, "To set up a second factor, log in without a token")
         pending = holder._replace(proof=Proof.PENDING)
         ticket = services.tickets.issue(pending, CHALLENGE_SECONDS, began=began)
         asked: Json = {"challenge": str(ticket)}

@@ -20,6 +20,7 @@ LACKS = (
     problems.UNSEALED,
     problems.NO_BACKUPS,
     problems.NO_RETENTION,
+    problems.RENEWABLE_TOKENS,
 )
 """In the order of the profile."""
 

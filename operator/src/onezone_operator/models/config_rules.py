@@ -44,6 +44,7 @@ _OWNED = {
     "RAFT/LOG_RETENTION": "use spec.raft.logRetention",
     "RAFT/XMLRPC_TIMEOUT_MS": "use spec.raft.rpcTimeoutMs",
     "RETENTION": "use spec.retention",
+    "STRICT_TOKEN_EXPIRY": "use spec.strictTokenExpiry",
     "AUDIT": "use spec.audit",
     "STANDBY": "use spec.standby",
     "TRUSTED_PROXIES": "use spec.trustedProxies",

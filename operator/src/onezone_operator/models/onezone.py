@@ -100,9 +100,9 @@ class OneZoneSpec(Model):
     """Number of servers. Three survive the loss of one, five of two."""
 
     profile: ProfileName | None = None
-    """Production: HTTPS, protected credentials, sealed nightly backups and a retention, unless the
-    applied manifest sets those fields. Setting it restarts the servers one by one, twice. Removing
-    it undoes nothing."""
+    """Production: HTTPS, protected credentials, sealed nightly backups, a retention and
+    strictTokenExpiry, unless the applied manifest sets those fields. Setting it restarts the
+    servers one by one, twice. Removing it undoes nothing."""
 
     allow_even: bool = False
     """Allow an even number of servers."""
@@ -242,6 +242,11 @@ class OneZoneSpec(Model):
 
     min_password_length: Annotated[int, Field(ge=1, le=64)] | None = None
     """Characters that a new password needs; existing ones keep working. A change restarts the
+    servers one by one."""
+
+    strict_token_expiry: bool | None = None
+    """Tokens that an expiring login token creates expire with it, and it cannot change its user's
+    password or second factor. Absent: true with the profile, otherwise false. A change restarts the
     servers one by one."""
 
     tenant_namespaces: Annotated[
@@ -385,6 +390,7 @@ class OneZone(Model):
             sealing=spec.sealing,
             backup=spec.backup,
             retention=spec.retention,
+            strict_token_expiry=spec.strict_token_expiry,
             is_scheduled=is_scheduled,
         )
         return self.model_copy(update={"spec": spec.model_copy(update=values), "profile": profile})

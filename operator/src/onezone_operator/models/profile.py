@@ -71,6 +71,7 @@ def build_values(
     sealing: Sealing | None,
     backup: BackupSchedule | None,
     retention: DataRetention | None,
+    strict_token_expiry: bool | None,
     is_scheduled: bool,
 ) -> dict[str, Any]:
     """Return the effective values of these fields of the spec, for the zone named ``zone``.
@@ -94,6 +95,7 @@ def build_values(
         ),
         # Its 0 means "for ever", so filling in single fields could delete what a user keeps.
         "retention": retention or RETENTION,
+        "strict_token_expiry": strict_token_expiry is not False,
     }
 
 

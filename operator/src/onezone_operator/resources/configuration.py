@@ -106,6 +106,7 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_onegate(zone)}\
 {_proxies(zone)}\
 {_password_length(zone)}\
+{_token_expiry(zone)}\
 {render_oidc(zone)}\
 {render_cloud_metrics(zone)}\
 {_retention(zone)}\
@@ -146,6 +147,13 @@ def _password_length(zone: OneZone) -> str:
     """Return the MIN_PASSWORD_LENGTH line, or "" without ``spec.minPasswordLength``."""
     length = zone.spec.min_password_length
     return f"MIN_PASSWORD_LENGTH = {length}\n" if length else ""
+
+
+def _token_expiry(zone: OneZone) -> str:
+    """Return the STRICT_TOKEN_EXPIRY line, or "" without ``spec.strictTokenExpiry``."""
+    if (is_strict := zone.spec.strict_token_expiry) is None:
+        return ""
+    return f"STRICT_TOKEN_EXPIRY = {'YES' if is_strict else 'NO'}\n"
 
 
 def _audit(zone: OneZone) -> str:

@@ -126,15 +126,8 @@ def _new_settings(
 ) -> tuple[str, list[str]]:
     """Return oned.conf with what it lacks, and a phrase for each change."""
     config = machine.config
-    text = textfiles.read_text(config.path)
-    changes = []
-    if not profile.has_retention(config):
-        text = profile.with_retention(text)
-        days = profile.RETENTION
-        changes.append(
-            f"purge VMs {days['DONE_VM_DAYS']} days after their end, history after"
-            f" {days['HISTORY_DAYS']} days, and accounting after {days['ACCOUNTING_DAYS']}"
-        )
+    text = profile.with_settings(textfiles.read_text(config.path), config)
+    changes = [setting.effect for setting in profile.missing(config)]
     if https_only and config.api_scheme != "https":
         _require_https_on_peers(machine, source)
         text = settings.with_https(text, config, allows_http=False)

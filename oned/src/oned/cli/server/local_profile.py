@@ -1,7 +1,7 @@
 """Gives a local zone the protections of the production profile that apply on loopback.
 
-These are a retention, sealed backups and protected credentials. The recovery key is left in the
-zone's directory, outside those of the servers.
+These are the profile's settings, sealed backups and protected credentials. The recovery key is left
+in the zone's directory, outside those of the servers.
 """
 
 from __future__ import annotations
@@ -23,28 +23,30 @@ from oned.template import with_attributes
 
 
 def write_files(zone: LocalZone) -> None:
-    """Give each server a retention and the sealing key, unless it has them.
+    """Give each server the profile's settings and the sealing key, unless it has them.
 
     What one server has goes to the others. A running server needs a restart.
     """
     key = _sealing_key(zone) or _recovery_key(zone.directory).sealing_keys()[0]
-    chosen = _chosen_retention(zone) or profile.with_retention("")
+    chosen = {setting.name: setting.added_to("") for setting in profile.SETTINGS} | _chosen(zone)
     for name in zone.servers:
         _complete(zone, name, key, chosen)
 
 
 def inherit(zone: LocalZone) -> None:
-    """Give the servers that have never started the retention and sealing key of the others."""
+    """Give the servers that have never started the settings and sealing key of the others."""
     for name in zone.servers.keys() - zone.entries.keys():
-        _complete(zone, name, _sealing_key(zone), _chosen_retention(zone))
+        _complete(zone, name, _sealing_key(zone), _chosen(zone))
 
 
-def _complete(zone: LocalZone, name: str, key: SealingKey | None, chosen: str) -> None:
-    """Give a server ``key`` and the RETENTION in the text ``chosen``, if it has none of its own."""
+def _complete(zone: LocalZone, name: str, key: SealingKey | None, chosen: dict[str, str]) -> None:
+    """Give a server ``key`` and the settings in ``chosen``, if it has none of its own."""
     server = zone.servers[name]
-    if chosen and not profile.has_retention(server.config):
+    if names := [it.name for it in profile.missing(server.config) if it.name in chosen]:
         path = server.config.path
-        text = with_attributes(textfiles.read_text(path), chosen, ["RETENTION"])
+        text = textfiles.read_text(path)
+        for setting in names:
+            text = with_attributes(text, chosen[setting], [setting])
         path.write_text(text, encoding="utf-8")
         server = zone.servers[name] = load_server(server.directory)
     if key and not _keyring(server).seals():
@@ -63,10 +65,14 @@ def _sealing_key(zone: LocalZone) -> SealingKey | None:
     return next((keyring.sealing_key() for keyring in keyrings if keyring.seals()), None)
 
 
-def _chosen_retention(zone: LocalZone) -> str:
-    """Return the oned.conf of the first server that has a retention, or ""."""
-    configs = (server.config for server in zone.servers.values())
-    return next((textfiles.read_text(it.path) for it in configs if profile.has_retention(it)), "")
+def _chosen(zone: LocalZone) -> dict[str, str]:
+    """Map each setting of the profile that a server has to the oned.conf of the first such one."""
+    return {
+        setting.name: textfiles.read_text(server.config.path)
+        for server in reversed(zone.servers.values())
+        for setting in profile.SETTINGS
+        if setting.is_chosen(server.config)
+    }
 
 
 def _recovery_key(directory: Path) -> RecoveryKey:

@@ -28,6 +28,7 @@ from oned.model.accounts.users import CORE_DRIVER, User
 from oned.model.calls import wording
 from oned.model.calls.failures import action_error
 from oned.model.common.verbs import APPEND
+from oned.resources.accounts.credential_rules import require_lasting_session
 from oned.resources.accounts.groups import creation_rule
 from oned.resources.usage.accounting import showback
 from oned.template import Template, Vector, ssh_keys, types
@@ -92,8 +93,10 @@ class Password(_WithPassword):
     def fields(self) -> Iterator[Field]:
         """Ask for a new password, and for the current one if users change their own.
 
-        Raises ``Failure`` if the user's authentication driver is not ``core``.
+        Raises ``Failure`` if the user's authentication driver is not ``core``, or the login's token
+        may not change the password.
         """
+        require_lasting_session(self.viewer.call(), self.id, "password")
         driver = self.viewer.document("one.user.info", self.id).findtext("AUTH_DRIVER")
         if driver != CORE_DRIVER:
             raise action_error(f"This user logs in through {driver}, so the password is not here")

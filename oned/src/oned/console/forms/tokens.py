@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, Refused
 from oned.model.accounts.users import NEVER, User
+from oned.resources.accounts.credential_rules import session_end
 from oned.resources.accounts.logins import TIME_MAX
 from oned.template import types
 
@@ -50,6 +51,12 @@ class NewToken(Form):
         if (period := self.number("VALID_PERIOD")) not in _PERIODS:
             raise Refused("VALID_PERIOD", "Choose one of the periods")
         return ApiCall("one.user.login", self.viewer.caller.uname, self.values["TOKEN"], period)
+
+    def notes(self) -> list[str]:
+        """Return a note if the new token cannot outlast the login's own."""
+        if session_end(self.viewer.call()) == NEVER:
+            return []
+        return ["It expires no later than the token with which you have logged in."]
 
 
 class DeleteTokens(Form):

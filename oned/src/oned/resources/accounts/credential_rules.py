@@ -4,6 +4,9 @@ The rules compare a user before and after a change, just before it is stored. Mo
 user of a *provider* (LDAP or OpenID Connect) from obtaining a credential that would still work
 after the provider has dropped them. Other accounts are *local*. An *administrator* is a member of
 group oneadmin.
+
+With STRICT_TOKEN_EXPIRY, the same holds for a session from an expiring token, whatever its driver:
+it obtains no credential of its user that would still work after the token has expired.
 """
 
 from __future__ import annotations
@@ -17,6 +20,28 @@ from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import action_error, unauthorized
 
 _SHORTENED = "The token expires with your other tokens. For a longer one, use your LDAP password"
+_ENDS_WITH_SESSION = (
+    "The token expires with the one that has created it. For a longer one, log in without a token"
+)
+
+
+def session_end(call: Call) -> int:
+    """Return the time beyond which the caller's session may create no credential, or ``NEVER``.
+
+    A service such as FireEdge has no such limit, although its own tokens expire.
+    """
+    return call.caller.token_expires if call.config.strict_token_expiry else NEVER
+
+
+def require_lasting_session(call: Call, uid: int, what: str) -> None:
+    """Refuse to let an expiring token change ``what``, a credential of user ``uid``, if its own.
+
+    Handlers call this before they compare anything, or the answer would confirm a guessed password.
+    """
+    if uid == call.caller.uid and session_end(call) != NEVER:
+        raise unauthorized(
+            uid, f"An expiring token cannot change its user's {what}. Log in without a token"
+        )
 
 
 @WRITTEN.of(User)
@@ -30,8 +55,20 @@ def _enforce(draft: Draft, user: User) -> None:
         raise unauthorized(actor.oid, reason)
     known = {(token.token, token.expires) for token in before.tokens} if before else set()
     issued = [token for token in user.tokens if (token.token, token.expires) not in known]
-    if issued and actor.has_provider:
-        _limit_tokens(call, actor, user, issued)
+    if not issued:
+        return
+    provider_end = _provider_end(call, actor, user) if actor.has_provider else NEVER
+    limits = ((provider_end, _SHORTENED), (session_end(call), _ENDS_WITH_SESSION))
+    if limit := min(((end, text) for end, text in limits if end != NEVER), default=None):
+        _shorten(call, user, issued, *limit)
+
+
+def _shorten(call: Call, user: User, issued: list[LoginToken], end: int, warning: str) -> None:
+    """Make the user's ``issued`` tokens expire at ``end`` at the latest, and warn of a change."""
+    for token in issued:
+        if token.is_valid(end):
+            user.tokens[user.tokens.index(token)] = replace(token, expires=end)
+            call.warn(warning)
 
 
 def _login_of(user: User) -> tuple[str, str]:
@@ -61,8 +98,10 @@ def _login_refusal(call: Call, actor: User, before: User | None, after: User) ->
     return ""
 
 
-def _limit_tokens(call: Call, actor: User, user: User, issued: list[LoginToken]) -> None:
-    """Refuse or shorten the tokens that ``actor``, a provider's user, has just given to ``user``.
+def _provider_end(call: Call, actor: User, user: User) -> int:
+    """Return the latest expiry of a token that ``actor``, a provider's user, may give to ``user``.
+
+    That is ``NEVER`` if there is no limit. Raises ``Failure`` if ``actor`` may give none.
 
     A session that the provider has not verified must not prolong access. LDAP users still get
     tokens from it, as for one group, but those expire no later than their existing ones.
@@ -71,7 +110,7 @@ def _limit_tokens(call: Call, actor: User, user: User, issued: list[LoginToken])
     if not (is_own or call.caller.is_admin):
         raise unauthorized(actor.oid, "Users of an identity provider create only their own tokens")
     if call.caller.gets_tokens or not user.has_provider:
-        return
+        return NEVER
     if actor.driver != LDAP_DRIVER:
         raise action_error("For a new token, log in to the console by single sign-on")
     now = call.now + round(call.clock_offsets().expiry)
@@ -80,7 +119,4 @@ def _limit_tokens(call: Call, actor: User, user: User, issued: list[LoginToken])
         raise action_error(
             "For a new token, use your LDAP password in the console or with 'oneuser token-create'"
         )
-    for token in issued:
-        if token.is_valid(latest):
-            user.tokens[user.tokens.index(token)] = replace(token, expires=latest)
-            call.warn(_SHORTENED)
+    return latest

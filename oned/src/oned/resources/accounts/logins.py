@@ -1,7 +1,7 @@
 """Login tokens, which stand in for a password, and may be limited in time or to one group.
 
 In a federation, a slave zone forwards ``one.user.login`` to the master zone. ``credential_rules``
-limits the tokens that users of LDAP and OpenID Connect can create.
+limits the tokens that expiring tokens, and users of LDAP and OpenID Connect, can create.
 """
 
 from __future__ import annotations
@@ -111,6 +111,8 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     if egid != users.NO_EGID and not caller.is_admin:
         if egid not in user.groups or egid not in caller.groups:
             raise wrong_parameter("EGID is not in user group list", attribute="EGID")
+    if egid != users.NO_EGID and egid not in user.groups:
+        call.warn(f"The token works only once {user.name} is in the group {egid}")
     if egid == users.NO_EGID and user.groups != caller.groups:
         raise wrong_parameter(
             "Cannot create a full token with a specific group token: this session's groups differ"

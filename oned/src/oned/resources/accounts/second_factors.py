@@ -23,7 +23,7 @@ from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import restrictions, verbs
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
-from oned.resources.accounts import revocations
+from oned.resources.accounts import credential_rules, revocations
 from oned.template import Template, Vector
 
 FREE = 5
@@ -117,19 +117,24 @@ def check_requirement(call: Call, group: Group, new: Template) -> None:
 
 
 def check_own_change(call: Call, user: User, new: Template) -> None:
-    """Refuse an API call in which oneadmin changes Sunstone's factors while it needs its factor.
+    """Refuse a user's change of their own factors in Sunstone's vectors, if the session is weak.
 
-    Other users who need a factor cannot reach the API with their password alone.
+    That is one from an expiring token, or an API call of oneadmin while it needs its factor. Other
+    users who need a factor cannot reach the API with their password alone.
     """
     caller = call.caller
-    if not caller.uid == user.oid == ONEADMIN or caller.service or caller.via == "console":
+    if caller.uid != user.oid or _sunstones(new) == _sunstones(user.template):
         return
-    is_changed = any(
-        restrictions.values(new, path) != restrictions.values(user.template, path)
-        for path in factors.SUNSTONE_PATHS
-    )
-    if is_changed and factors.has_one(user) and factors.is_required(call.reader, user):
+    credential_rules.require_lasting_session(call, user.oid, "second factor")
+    is_api_of_oneadmin = user.oid == ONEADMIN and not caller.service and caller.via != "console"
+    if is_api_of_oneadmin and factors.has_one(user) and factors.is_required(call.reader, user):
         raise unauthorized(caller.uid, _USE_CONSOLE)
+
+
+def _sunstones(template: Template) -> list[list[str]]:
+    """Return the factors in a user's template, for each place that can hold one."""
+    places = (restrictions.values(template, path) for path in factors.SUNSTONE_PATHS)
+    return [[text for text in map(str, values) if factors.is_factor(text)] for values in places]
 
 
 def _require_level(call: Call, feature: str) -> None:
@@ -158,6 +163,7 @@ def _enroll(call: Call, secret: str, digests: str) -> int:
     Repeating the call changes nothing. Refuses if the user has another second factor.
     """
     user = call.load_authorized(User, _own(call).oid, Right.MANAGE)
+    credential_rules.require_lasting_session(call, user.oid, "second factor")
     _require_level(call, "A second factor")
     if not (_SECRET.fullmatch(secret) and _DIGESTS.fullmatch(digests)):
         raise wrong_parameter("The secret or the recovery codes are malformed")
@@ -247,6 +253,7 @@ def _reset(call: Call, oid: int) -> int:
     if is_own and call.caller.via != "console":
         raise unauthorized(oid, _USE_CONSOLE)
     user = call.load_authorized(User, oid, Right.MANAGE if is_own else Right.ADMIN)
+    credential_rules.require_lasting_session(call, oid, "second factor")
     _require_level(call, "Resetting a second factor")
     if factors.has_one(user):
         remove_from(user)

@@ -24,7 +24,7 @@ from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
-from oned.resources.accounts import memberships, revocations, second_factors
+from oned.resources.accounts import credential_rules, memberships, revocations, second_factors
 from oned.template import types
 
 PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", LDAP_DRIVER, "saml"})
@@ -185,6 +185,7 @@ def _passwd(call: Call, oid: int, password: str) -> int:
     ``PASSWORD_CHANGE``, only administrators may change the password.
     """
     user = call.load_authorized(User, oid, Right.MANAGE)
+    credential_rules.require_lasting_session(call, oid, "password")
     if user.driver not in PASSWORD_CHANGE and not call.caller.is_admin:
         raise action_error(f"Password for driver {user.driver} cannot be changed.")
     _set_password(call, user, password)
@@ -215,6 +216,7 @@ def _set_password(call: Call, user: User, password: str) -> None:
 def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
     """Change a user's authentication driver, and its password unless empty. Return ``oid``."""
     user = call.load_authorized(User, oid, Right.ADMIN)
+    credential_rules.require_lasting_session(call, oid, "password or driver")
     user.driver = _DRIVER.canonical(driver) or CORE_DRIVER
     _note_login(user)
     if password:

@@ -44,8 +44,7 @@ def for_first_server(
     if needs_ipv6:
         text = with_ipv6(text, config)
     text = with_https(text, config, allows_http=False)
-    if not profile.has_retention(config):
-        text = profile.with_retention(text)
+    text = profile.with_settings(text, config)
     return _with_items(text, "API_TLS", {"NAMES": " ".join(names)}) if names else text
 
 

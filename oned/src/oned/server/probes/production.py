@@ -1,6 +1,6 @@
 """Compares a server with the production profile, and finds what is left for a person to do.
 
-The probes ``credentials`` and ``sealing`` cover two protections, and this one the other three.
+The probes ``credentials`` and ``sealing`` cover two protections, and this one the others.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class Nightly:
 
 
 class Production(Probe[Nightly]):
-    """Checks HTTPS, the schedule and place of backups, the retention, and the recovery key.
+    """Checks HTTPS, the schedule and place of backups, the settings, and the recovery key.
 
     ``reader`` returns None while there is no usable data.
     """
@@ -119,7 +119,7 @@ class Production(Probe[Nightly]):
             )
 
     def _judge_settings(self) -> Iterator[Finding]:
-        """Yield a finding each if oned.conf allows plain HTTP, or has no retention."""
+        """Yield a finding each if oned.conf allows plain HTTP, or lacks a setting."""
         config = self._config
         if self._is_exposed and config.api_scheme != "https":
             # "oned zone harden" is for zones on loopback, and leaves the protocol alone.
@@ -133,6 +133,8 @@ class Production(Probe[Nightly]):
         is_in_spec = self._environment.pod_name and config.attributes.vector("RETENTION")
         if not (is_in_spec or profile.has_retention(config)):
             yield problems.NO_RETENTION.found("Old records have no retention", remedy=self._step)
+        if not profile.has_token_rule(config):
+            yield problems.RENEWABLE_TOKENS.found("Tokens can renew themselves", remedy=self._step)
 
     def _judge_backups(self, servers: list[Nightly]) -> Iterator[Finding]:
         """Yield a finding if the zone has no scheduled backups, or only on its servers."""

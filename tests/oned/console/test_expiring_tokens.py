@@ -1,0 +1,130 @@
+"""With STRICT_TOKEN_EXPIRY, what an expiring token creates ends with it, in the API and console."""
+
+import xmlrpc.client
+from asyncio import to_thread
+from dataclasses import replace
+
+import pytest
+
+from oned.api.logins.cipher_tokens import seal_cipher_token
+from oned.clock_and_rng import SYSTEM
+from oned.model.accounts import users
+from oned.model.accounts.users import NEVER
+from oned.model.tables.entry import Change
+from tests.oned.console.authenticator_app import IN_SUNSTONE, answer, challenge, code, enroll
+from tests.oned.console.browser import describe, submit
+
+ADMIN, ALICE, SHORT = "oneadmin:opennebula", "alice:secret", "alice:short"
+REFUSED = "An expiring token cannot change its user's"
+
+
+@pytest.fixture
+def config(config, request):
+    return replace(config, strict_token_expiry=getattr(request, "param", True))
+
+
+@pytest.fixture
+async def api(admin, alice):
+    """Return a call's whole response. alice has the token "short", for ten minutes."""
+
+    async def call(session, method, *parameters):
+        with xmlrpc.client.ServerProxy(f"{admin.origin}/RPC2") as proxy:
+            return await to_thread(getattr(proxy, f"one.{method}"), session, *parameters)
+
+    assert (await call(ALICE, "user.login", "alice", "short", 600))[0]
+    return call
+
+
+def expiries(database, name="alice"):
+    return {token.token: token.expires for token in users.by_name(database, name).tokens}
+
+
+@pytest.mark.parametrize("driver", ["core", "ldap", "public", "x509", "server_cipher"])
+async def test_its_tokens_expire_with_it_whatever_the_driver(api, database, clock, driver):
+    assert (await api(ALICE, "user.login", "alice", "long", 7200))[0]
+    database.apply(Change((replace(users.by_name(database, "alice"), driver=driver).update(),)))
+    end = expiries(database)["short"]
+    clock["ahead"] = 100
+    for token, period in (("endless", NEVER), ("later", 3600), ("short", 600), ("sooner", 5)):
+        assert (await api(SHORT, "user.login", "alice", token, period))[:2] == [True, token]
+    assert (await api("alice:later", "user.login", "alice", "grandchild", NEVER, 1))[0]
+    stored = expiries(database)
+    assert {stored[token] for token in ("short", "endless", "later", "grandchild")} == {end}
+    assert stored["sooner"] < end < stored["long"]
+    clock["ahead"] = 601
+    assert not (await api("alice:endless", "user.info", -1))[0]
+
+
+async def test_an_administrators_token_gives_others_no_longer_one(api, database):
+    assert (await api(ADMIN, "user.login", "oneadmin", "short", 60))[0]
+    assert (await api("oneadmin:short", "user.login", "alice", "given", NEVER, 1))[0]
+    assert expiries(database)["given"] == expiries(database, "oneadmin")["short"]
+    assert REFUSED in (await api("oneadmin:short", "user.chauth", 0, "core", "other"))[1]
+    assert (await api("oneadmin:short", "user.passwd", 2, "reset"))[0]
+
+
+async def test_it_changes_neither_password_nor_factor(api, database):
+    before = users.body_of(database, "alice")
+    for method, *arguments in (
+        ("passwd", "other"),
+        ("passwd", "secret"),  # Success would confirm a guess.
+        ("update", IN_SUNSTONE, 1),
+        ("update", 'SUNSTONE=[WEBAUTHN_CREDENTIALS="key"]', 0),
+    ):
+        assert REFUSED in (await api(SHORT, f"user.{method}", 2, *arguments))[1]
+    assert users.body_of(database, "alice") == before
+    assert (await api(ALICE, "user.update", 2, IN_SUNSTONE, 1))[0]
+    removal = 'FIREEDGE=[TWO_FACTOR_AUTH_SECRET=""]'
+    assert REFUSED in (await api(SHORT, "user.update", 2, removal, 1))[1]
+    assert (await api(SHORT, "user.update", 2, "FIREEDGE=[SCHEME=dark]", 0))[0]
+
+
+async def test_passwords_endless_tokens_and_services_have_no_limit(api, database):
+    key = users.by_name(database, "serveradmin").password
+    soon = int(SYSTEM.wall()) + 60
+    service = f"serveradmin:alice:{seal_cipher_token(key, 'serveradmin:alice', soon)}"
+    for number, session in enumerate((ALICE, "alice:0", service)):
+        assert (await api(session, "user.login", "alice", str(number), NEVER))[0]
+        assert expiries(database)[str(number)] == NEVER
+    assert (await api(service, "user.update", 2, IN_SUNSTONE, 1))[0]
+    assert (await api("alice:0", "user.passwd", 2, "other"))[0]
+    assert (await api(service, "user.passwd", 2, "another"))[0]
+
+
+@pytest.mark.parametrize("config", [False], indirect=True)
+async def test_without_the_setting_a_token_renews_itself(api, database):
+    assert (await api(SHORT, "user.login", "alice", "short", 3600))[0]
+    assert expiries(database)["short"] > SYSTEM.wall() + 3000
+    assert (await api(SHORT, "user.passwd", 2, "other"))[0]
+
+
+async def test_the_console_has_the_same_limits_and_names_them(api, alice, database):
+    await alice.log_in("alice", "short")
+    assert "no later than" in str((await describe(alice, "user-token"))["notes"])
+    await submit(alice, "user-token", VALID_PERIOD=str(NEVER), TOKEN="a" * 64)
+    assert expiries(database)["a" * 64] == expiries(database)["short"]
+    assert REFUSED in str(await describe(alice, "user-password", 2))
+    offered = await alice.send("POST", "session/enroll", {})
+    assert (offered.status, "without a token" in await offered.text()) == (403, True)
+    refusal = await api(alice.ticket, "user.enrollfactor", "A" * 32, "0" * 64)
+    assert REFUSED in refusal[1]
+
+    await alice.log_in("alice", "secret")
+    secret = (await enroll(alice))["secret"]
+    assert await answer(alice, await challenge(alice, password="short"), code(secret, 30)) == ""
+    assert REFUSED in (await api(alice.ticket, "user.resetfactor", 2))[1]
+
+
+@pytest.mark.parametrize(
+    ("session", "egid", "warning"),
+    [
+        (SHORT, -1, "The token expires with the one that has created it"),
+        (ADMIN, 0, "works only once alice is in the group 0"),
+    ],
+)
+async def test_a_token_that_is_not_as_asked_comes_with_a_warning(
+    api, admin, session, egid, warning
+):
+    body = xmlrpc.client.dumps((session, "alice", "", 3600, egid), "one.user.login")
+    async with admin.http.post(f"{admin.origin}/RPC2", data=body) as response:
+        assert warning in str(response.headers)
