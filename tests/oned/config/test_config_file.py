@@ -40,7 +40,7 @@ def test_shipped_file_states_exactly_the_defaults():
 
 def test_shipped_file_gives_every_attribute():
     uncommented = re.sub(
-        r"\n#(RAFT_|API_TLS|ARCHIVE|STANDBY|  [A-Z_]+ +=)", r"\n\1", default_text()
+        r"\n#(RAFT_|API_TLS|ARCHIVE|STANDBY|STRICT_|  [A-Z_]+ +=)", r"\n\1", default_text()
     )
     given = Template.parse(uncommented)
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from typing import TypeAlias
 
@@ -54,7 +54,6 @@ _GUEST_PASSWORDS = ("PASSWORD_BASE64", "CRYPTED_PASSWORD", "CRYPTED_PASSWORD_BAS
 _GUEST_ELEMENTS = BodyPath(None, f"**/{'|'.join(_GUEST_PASSWORDS)}")
 _INPUTS = BodyPath(None, "**/USER_INPUTS")
 _CONTEXT = BodyPath(None, "**/CONTEXT")
-_OPENING = re.compile(r"<\w[^<>/]*+>")
 _DEFAULT_ANSWER = re.compile(r"\A(?:[^|]*+\|){4}(?P<secret>.+)", re.DOTALL)
 _DOCUMENT_TEXT = BodyPath(None, "TEMPLATE/BODY")
 _APP_TEMPLATES = BodyPath(None, "**/APPTEMPLATE64|VMTEMPLATE64")
@@ -129,20 +128,13 @@ def _names_guests(text: str) -> bool:
     return "PASSWORD" in text and any(name in text for name in _GUEST_PASSWORDS)
 
 
-def _leaves(body: str) -> Iterator[tuple[str, int, int]]:
-    """Yield the name of each childless element of an XML text, and the offsets of its text."""
-    for span in markup.descendants(body, _OPENING):
-        if offsets := xml.text_range(body, span):
-            yield body[span[0] + 1 : span[1] - 1], *offsets
-
-
 def _answers(body: str, hide: Hide) -> str:
     """Hide the answers to USER_INPUTS of type password, their defaults, and copies in contexts."""
     inputs = [range(start, end) for start, _, _, end in _INPUTS.spans(body)][:ANSWERS_MAX]
     names = {
         name
         for vector in (body[place.start : place.stop] for place in inputs)
-        for name, start, end in _leaves(vector)
+        for name, start, end in xml.leaf_ranges(vector)
         if UserInput.parse(vector[start:end]).kind.lower() == "password"
     }
     if not names:
@@ -151,7 +143,7 @@ def _answers(body: str, hide: Hide) -> str:
     changes = []
     answers: dict[str, None] = {}
     others = []
-    for name, start, end in _leaves(body):
+    for name, start, end in xml.leaf_ranges(body):
         text = body[start:end]
         if name not in names or text == f"${name}":
             others.append((start, end))

@@ -9,7 +9,8 @@ parsed in ``oned.template`` and ``oned.api.xmlrpc``.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from lxml import etree
@@ -25,6 +26,7 @@ _PARSER = etree.XMLParser(
     remove_comments=True,
     strip_cdata=False,
 )
+_OPENING = re.compile(r"<\w[^<>/]*+>")
 
 CUT = '<{} cut=""/>'
 """The placeholder that ``split_templates`` leaves for a template."""
@@ -57,6 +59,13 @@ def text_range(body: str, span: markup.Span) -> tuple[int, int] | None:
     if body.startswith("<![CDATA[", start) and body.endswith("]]>", start, end):
         return start + len("<![CDATA["), end - len("]]>")
     return None if "<" in body[start:end] else (start, end)
+
+
+def leaf_ranges(body: str) -> Iterator[tuple[str, int, int]]:
+    """Yield the name of each childless element, at any depth, and its ``text_range``."""
+    for span in markup.descendants(body, _OPENING):
+        if offsets := text_range(body, span):
+            yield body[span[0] + 1 : span[1] - 1], *offsets
 
 
 def printable(text: str, length: int = 4000) -> str:
