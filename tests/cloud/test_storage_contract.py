@@ -456,6 +456,18 @@ async def test_a_local_directory_takes_a_shared_disk(
     assert (pair.exists(vm.directory), pair.exists(image)) == (False, True)
 
 
+@where(lambda backend: backend is backends.LOCAL)
+async def test_the_copy_of_a_forgotten_move_is_set_aside(pair: Pair, backend: Backend) -> None:
+    host, vm = pair.hosts[0], Guest(backend, pair.new_image())
+    await do(host, vm.create())
+    first = vm.directory
+    vm.directory, vm.epoch = f"{first}.target", 2
+    await do(host, _arrival(vm, "forgotten", first, copies=["disk.0"]))
+    await do(host, order := _arrival(vm, "new", first))
+    assert not pair.exists(f"{vm.directory}/disk.0"), "the outdated copy is not used"
+    assert pair.exists(f"{vm.directory}.aside-{order['id']}/disk.0")
+
+
 @where(lambda backend: backend.shares_directories)
 async def test_a_dead_target_does_not_block_the_next_move(pair: Pair, backend: Backend) -> None:
     (host, dead), vm = pair.hosts, Guest(backend, pair.new_image())

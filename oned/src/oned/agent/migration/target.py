@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from posixpath import dirname
 
-from oned.agent import network, storage
+from oned.agent import files, network, storage
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution import progress
 from oned.agent.execution.attempt import Attempt
@@ -142,7 +142,7 @@ async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
     if not await system.exists(f"{source['path']}/{directories.OWNER}", source["host"]):
         raise Failed(f"{disks.display(source)} is missing. Check that its datastore is mounted")
     if await _is_abandoned(attempt, work, source):
-        await storage.directory(attempt, work["machine"]).delete_all()
+        await _clear(attempt, work["machine"])
     if not await _is_ours(attempt, work):
         raise Failed(
             f"The target already has files of this VM in {directory}. If the hosts share this"
@@ -154,18 +154,31 @@ async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
 
 
 async def _is_abandoned(attempt: Attempt, work: Receive, source: Location) -> bool:
-    """Return True if the VM's shared directory is the incomplete copy of an earlier migration.
+    """Return True if the VM's directory is the incomplete copy of an earlier migration.
 
-    That migration's target should discard it, but may be down for good.
+    That migration's target should discard it. But it may be down for good, or a restore of the zone
+    may have lost that order.
     """
     system = attempt.system
     machine = work["machine"]
-    if not 0 < await storage.directory(attempt, machine).epoch() < machine.get("epoch", 0):
+    if await storage.directory(attempt, machine).epoch() >= max(machine.get("epoch", 0), 1):
         return False
     markers = {it for it in await system.names(machine["directory"]) if it.startswith(INCOMING)}
     markers.discard(f"{INCOMING}{work['migration']}")
     # Two datastores may be one directory, which is then the source itself.
-    return bool(markers - set(await system.names(source["path"], source["host"])))
+    return bool(markers and markers - set(await system.names(source["path"], source["host"])))
+
+
+async def _clear(attempt: Attempt, machine: Machine) -> None:
+    """Delete an abandoned copy that has an older epoch. Set any other aside, unless it runs."""
+    directory = machine["directory"]
+    if await (store := storage.directory(attempt, machine)).epoch():
+        await store.delete_all()
+    elif not await machines.is_running(attempt.system, machine):
+        aside = f"{directory}.aside-{attempt.order['id']}"
+        await attempt.say(f"{directory} is an unfinished copy: moving it to {aside}")
+        await attempt.check()
+        await files.rename(attempt.system, directory, aside)
 
 
 async def _is_ours(attempt: Attempt, work: Receive | Arrival) -> bool:
