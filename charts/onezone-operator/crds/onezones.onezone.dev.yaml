@@ -4273,6 +4273,10 @@ spec:
                   message:
                     description: Why, in a sentence.
                     type: string
+                  verdict:
+                    description: 'The same as health, unless that is Healthy and the zone has a problem
+                      above a notice: then Degraded or Critical.'
+                    type: string
               problems:
                 description: The zone's standing problems, the most severe first; fifty at most.
                 type: array
@@ -4677,7 +4681,7 @@ spec:
       jsonPath: .status.term
     - name: Health
       type: string
-      jsonPath: .status.diagnosis.health
+      jsonPath: .status.diagnosis['verdict','health']
     - name: Status
       type: string
       jsonPath: .status['attention','plan'].message

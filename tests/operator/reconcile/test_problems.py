@@ -50,6 +50,22 @@ def test_the_leaders_list_counts_unless_its_release_has_none():
         assert names(status_of(told)) == expected
 
 
+@pytest.mark.parametrize(
+    ("severities", "verdict"),
+    [
+        ((), "Healthy"),
+        (("notice",), "Healthy"),
+        (("notice", "degraded"), "Degraded"),
+        (("degraded", "critical"), "Critical"),
+    ],
+)
+def test_the_verdict_follows_the_list_and_the_health_only_the_quorum(severities, verdict):
+    listed = tuple(problem(severity, severity) for severity in severities)
+    diagnosis = status_of(reports(problems=listed)).diagnosis
+    assert (diagnosis.health, diagnosis.verdict) == ("Healthy", verdict)
+    assert status_of({}).diagnosis.verdict == "Unknown"
+
+
 def test_a_long_list_keeps_the_most_severe():
     notices = [problem(f"notice-{number}", "notice") for number in range(PROBLEMS_MAX)]
     shown = names(status_of(reports(problems=(*notices, problem("worst", "critical")))))

@@ -97,8 +97,8 @@ ONEZONE = Definition(
         ("Servers", "string", ".status.readyServers", 0),
         ("Leader", "string", ".status.leader", 0),
         ("Term", "integer", ".status.term", 0),
-        ("Health", "string", ".status.diagnosis.health", 0),
-        # The API server shows the first of the two that exists.
+        # The API server shows the first of two fields that exists.
+        ("Health", "string", ".status.diagnosis['verdict','health']", 0),
         ("Status", "string", ".status['attention','plan'].message", 0),
         ("Age", "date", ".metadata.creationTimestamp", 0),
         ("Desired", "integer", ".spec.replicas", 1),

@@ -67,6 +67,9 @@ class DiagnosisStatus(Model):
     NotBootstrapped (no database yet)."""
     message: str = ""
     """Why, in a sentence."""
+    verdict: str = ""
+    """The same as health, unless that is Healthy and the zone has a problem above a notice: then
+    Degraded or Critical."""
 
 
 class ProblemStatus(Model):

@@ -99,6 +99,7 @@ class ZoneView:
         profile: the profile in force, and the fields that the manifest turns off.
         attention: what a person must do, the most urgent first, each with a reason and a message.
         conditions: the type and status of Ready, Reconciled and Stalled.
+        verdict: ``health``, or how severe the problems of a healthy quorum are.
     """
 
     namespace: str
@@ -128,6 +129,7 @@ class ZoneView:
     profile: str | None = None
     attention: tuple[dict[str, str], ...] = ()
     conditions: tuple[dict[str, str], ...] = ()
+    verdict: str = ""
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
@@ -176,6 +178,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         namespace=zone.namespace,
         name=zone.name,
         health=status.diagnosis.health,
+        verdict=status.diagnosis.verdict,
         diagnosis=status.diagnosis.message,
         leader=status.leader,
         term=status.term,
@@ -297,7 +300,7 @@ def render_zones(views: Sequence[ZoneView]) -> str:
         (
             view.namespace,
             view.name,
-            view.health,
+            view.verdict or view.health,
             view.ready_servers,
             _text(view.leader),
             _text(view.term),
@@ -325,7 +328,7 @@ def render_table(view: ZoneView) -> str:
         ("Zone", f"{view.namespace}/{view.name}"),
         *([("To do", to_do)] if to_do else []),
         ("State", states),
-        ("Health", f"{view.health}: {view.diagnosis}"),
+        ("Health", f"{view.verdict or view.health}: {view.diagnosis}"),
         ("Leader", leader),
         ("Servers", f"{view.ready_servers} ready, {view.desired} desired"),
         ("Endpoint", _text(view.endpoint)),

@@ -79,6 +79,16 @@ def list_problems(
     )
 
 
+def choose_verdict(health: Health, problems: list[ProblemStatus]) -> str:
+    """Return ``health``, or for a healthy quorum the severity of the first of the sorted problems.
+
+    Notices do not count, as in ``onezone check``.
+    """
+    if health is Health.HEALTHY and problems and problems[0].severity in _RANKS:
+        return problems[0].severity.capitalize()
+    return str(health)
+
+
 def _with_own_remedy(zone: OneZone, problem: ProblemStatus) -> ProblemStatus:
     """Return a server's problem with the advice for Kubernetes."""
     remedy = choose_remedy(zone, problem.server, problem.name, problem.remedy)

@@ -35,7 +35,7 @@ from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, Health
 from onezone_operator.reconcile.reporting.attention import choose_attention, describe_stall
 from onezone_operator.reconcile.reporting.conditions import judge
 from onezone_operator.reconcile.reporting.planned_change import is_planned_change
-from onezone_operator.reconcile.reporting.problems import build_problems_status
+from onezone_operator.reconcile.reporting.problems import build_problems_status, choose_verdict
 from onezone_operator.reconcile.servers.federation import build_federation_status, used_token
 from onezone_operator.reconcile.servers.level import build_level_status
 from onezone_operator.reconcile.standby import build_standby_status
@@ -65,6 +65,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
     leader = diagnosis.leader
     verdicts = judge(zone, observed, diagnosis, step, now)
     finding = explain(zone, observed, diagnosis)
+    problems = build_problems_status(zone, observed, diagnosis, now)
     planned = PlanStatus(step=type(step).__name__, message=step.sentence, waiting_for=step.awaited)
     tls = choose_stage(zone, observed, now).status
     staged = zone.model_copy(update={"status": zone.status.model_copy(update={"tls": tls})})
@@ -82,8 +83,12 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         tls=tls,
         console=build_console_status(staged, observed),
         companions=build_companions_status(zone, observed),
-        diagnosis=DiagnosisStatus(health=str(finding.health), message=finding.message),
-        problems=build_problems_status(zone, observed, diagnosis, now),
+        diagnosis=DiagnosisStatus(
+            health=str(finding.health),
+            message=finding.message,
+            verdict=choose_verdict(finding.health, problems),
+        ),
+        problems=problems,
         plan=planned,
         history=_history(zone.status, planned, now)
         if not isinstance(step, Rest)
@@ -127,7 +132,8 @@ def build_unobserved_status(live: Manifest, message: str, now: datetime) -> Mani
         **Standing.stalled(_UNREADABLE, message).verdicts,
     }
     patch = _build_patch(live, verdicts, now)
-    return patch and {**patch, "diagnosis": {"health": str(Health.UNKNOWN), "message": message}}
+    unknown = dict.fromkeys(("health", "verdict"), str(Health.UNKNOWN))
+    return patch and {**patch, "diagnosis": {**unknown, "message": message}}
 
 
 def _build_patch(live: Manifest, verdicts: dict[str, Verdict], now: datetime) -> Manifest | None:
