@@ -123,6 +123,18 @@ def test_no_rule_is_broken_in_a_sample_with_shared_faults(sample: str) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("seeds", [range(40)], ids=["many"])
+def test_the_list_of_problems_foretells_a_failover(seeds: range) -> None:
+    results = [
+        shared_run.simulate(seed, scenario="verdict-of-a-failover", notes=True) for seed in seeds
+    ]
+    assert [(result.seed, result.violation) for result in results if result.violation] == []
+    told = "\n".join(note for result in results for note in result.notes)
+    for outcome in ("survives, and listed []", "['quorum']", "['no_successor']", "['no_quorum']"):
+        assert outcome in told
+
+
 def test_each_fault_of_a_server_lasts_in_each_scope_within_the_seeds_of_make_sim() -> None:
     lasting = {shared_run.plan(seed)[0].kind for seed in range(1, 500, 2)}
     assert lasting >= {f"{name}/{scope}" for name in faults.OF_A_SERVER for scope in Scope}

@@ -19,7 +19,7 @@ def follow(user, name, within="main"):
 
 def test_the_first_page_says_whether_the_cloud_is_all_right(demo, visit):
     admin = visit(demo.url, demo.session)
-    admin.has_state("All right")
+    admin.has_state("Healthy")
     for text in ("of 24 cores", "of 48 GB", "Measured use"):
         admin.sees(text, "[data-key=Capacity]")
     demo.call("group.allocate", "support")
@@ -27,15 +27,17 @@ def test_the_first_page_says_whether_the_cloud_is_all_right(demo, visit):
 
     vm = demo.call("vm.allocate", "NAME=analytics CPU=1 MEMORY=99999999", False)
     admin.sees("analytics cannot be placed.Not enough memory", ".problems")
-    admin.has_state("Has warnings")
+    admin.has_state("Healthy")  # A notice, as on the Zone page and in 'onezone check'.
     demo.call("zone.enable", 0, False)
     admin.sees("The zone is disabled", ".problems")
+    admin.has_state("Degraded")
     admin.inspect("overview-warning")
-    demo.call("zone.enable", 0, True)
-    demo.call("vm.action", "terminate", vm)
-    admin.has_state("All right")
     follow(admin, "Servers")
     admin.sees("Raft term")
+    admin.has_state("Degraded")
+    demo.call("zone.enable", 0, True)
+    demo.call("vm.action", "terminate", vm)
+    admin.has_state("Healthy")
 
 
 def test_an_owner_finds_out_who_stopped_a_vm_and_why_a_task_failed(demo, visit):

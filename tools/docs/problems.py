@@ -15,6 +15,18 @@ also without a leader. Servers that are cut off from each other differ in what t
 
 A problem that concerns a *failover* makes `onezone check` exit with 1; the others do so only with
 `--all`. A *notice* may be intended, and counts only with `--strict`.
+
+## The verdict
+
+| Most severe entry | Console | `onezone check --all` | HEALTH of a OneZone with a whole quorum |
+|---|---|---|---|
+| none, or a notice | Healthy | "no problems found", exit code 0 | Healthy |
+| degraded | Degraded | exit code 1 | Degraded |
+| critical | Needs attention | exit code 1 | Critical |
+
+A problem is listed by its cause. `no_quorum`, `quorum` and `no_successor` say what follows from the
+causes, and at most one of them is listed. While another server leads, a server's impairment is at
+most degraded here: the zone's state is critical only if no server could take over.
 """
 
 _SECTIONS = {

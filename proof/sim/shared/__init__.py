@@ -5,5 +5,6 @@ watch       applies the rules of ``proof.availability`` to the true state of the
 floating_ip the network of the floating IP
 trial       wires these together
 scenarios   what a zone must do beyond those rules
+verdicts    the scenario that compares the list of problems with a real failover
 run         one seed: a scenario, or one lasting fault with brief ones beside it
 """

@@ -17,6 +17,7 @@ from proof.sim.fitness.transfers import HAND_OVER_SECONDS, QUIET_SECONDS
 from proof.sim.machine import Machine
 from proof.sim.shared.faults import in_scope, slow_syncs, stuck_disk
 from proof.sim.shared.trial import SharedTrial
+from proof.sim.shared.verdicts import verdict_of_a_failover
 from proof.sim.shared.watch import problems
 from proof.sim.situations import another_leads, others
 from proof.sim.trial import Stop
@@ -157,4 +158,5 @@ SCENARIOS: dict[str, Scenario] = {
     "routed-sites": routed_sites,
     "idle-hooks": idle_hooks,
     "election-after-a-stall": election_after_a_stall,
+    "verdict-of-a-failover": verdict_of_a_failover,
 }

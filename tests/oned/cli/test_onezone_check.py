@@ -6,9 +6,17 @@ from dataclasses import replace
 import pytest
 
 from oned.cli.programs.onezone.commands import onezone
-from oned.fitness.impairments import CLOCK, DATABASE, HOOK_SCRIPT, SETTINGS
+from oned.fitness.impairments import (
+    ADDRESS,
+    CLOCK,
+    DATABASE,
+    DISK_SPEED,
+    HOOK_SCRIPT,
+    PEERS,
+    SETTINGS,
+)
 from oned.fitness.overview import Overview, Server, Shown, State
-from oned.fitness.problems import NETWORK_FULL, VM_FAILED
+from oned.fitness.problems import NETWORK_FULL, VM_FAILED, WRITES_STALLED
 from oned.resources.zone.fitness import overview_xml
 from tests.oned.cli.conftest import FrontEnd
 from tests.oned.cli.zone_answers import zone_xml
@@ -17,10 +25,15 @@ NOWHERE = "http://127.0.0.1:1/RPC2"
 
 FIT, OLD, DOWN = {}, {"state": State.UNKNOWN}, {"state": State.UNREACHABLE}
 DIFFERS = {"impairments": (Shown.of(SETTINGS.found("differs in VM_RESTRICTED_ATTR")),)}
+STALLED = {"problems": (WRITES_STALLED.concern("It waits"),)}
 
 
 def impaired(impairment=CLOCK, detail="is wrong", **more):
     return {"state": State.IMPAIRED, "impairments": (Shown.of(impairment.found(detail)),), **more}
+
+
+def hearing(*numbers):
+    return impaired(PEERS, hears=tuple(f"server-{number}" for number in numbers))
 
 
 @pytest.fixture
@@ -69,13 +82,26 @@ def names(result):
         ((FIT, FIT, FIT), {"auto_transfer": False}, 0, "transfers_off"),
         (({"despite": ("cpu",)}, FIT, FIT), {}, 0, "kept"),
         ((FIT, FIT, impaired()), {}, 1, "clock"),
-        ((FIT, impaired(), impaired()), {}, 1, "clock clock no_successor"),
+        ((FIT, impaired(), impaired()), {}, 1, "clock clock"),
+        ((FIT, impaired(ADDRESS), impaired()), {}, 1, "address clock"),
+        ((FIT, impaired(ADDRESS), impaired(ADDRESS)), {}, 1, "address address no_successor"),
+        ((FIT, impaired(ADDRESS), DOWN), {}, 1, "address unreachable quorum"),
+        ((FIT, impaired(ADDRESS)), {}, 1, "address size no_successor"),
+        ((FIT, hearing(0), hearing(0)), {}, 1, "peers peers no_successor"),
+        ((FIT, hearing(0, 3, 4), hearing(0, 3, 4), FIT, FIT), {}, 1, "peers peers"),
+        ((hearing(1), {"hears": ("server-0", "server-2")}, DOWN), {}, 1, "peers unreachable"),
+        ((FIT, DOWN, DOWN), {}, 1, "unreachable unreachable quorum"),
+        ((FIT, FIT, impaired(DISK_SPEED, can_write=False)), {}, 1, "disk_speed quorum"),
+        ((FIT, *[impaired(DATABASE, can_write=False)] * 2), {}, 1, "database database no_quorum"),
+        ((impaired(DATABASE, can_write=True),), {}, 1, "database size"),
+        ((STALLED, *[{"can_write": False}] * 2), {}, 1, "writes_stalled"),
+        ((FIT, {"voter": False}), {}, 1, "learner size"),
         ((impaired(), FIT, FIT), {"leader_stays": "it is so"}, 1, "clock stays"),
         ((impaired(),), {"leader_stays": "it is alone"}, 1, "clock size"),
         ((FIT, FIT, DOWN), {}, 1, "unreachable quorum"),
         ((FIT, FIT, FIT, FIT, DOWN), {}, 1, "unreachable"),
         ((FIT, FIT, impaired(DATABASE)), {}, 1, "database quorum"),
-        ((FIT, FIT, {"voter": False}), {}, 1, "learner size"),
+        ((FIT, FIT, {"voter": False}), {}, 1, "learner quorum"),
         ((FIT, FIT, FIT), {"leader": None}, 1, "no_leader"),
         ((DOWN, FIT, FIT), {}, 1, "unreachable no_leader quorum"),
         ((DOWN, FIT, DOWN), {}, 1, "unreachable unreachable no_quorum"),
@@ -102,6 +128,19 @@ def test_each_finding_is_below_its_server_with_its_remedy(zone, run):
         f"    {SETTINGS.remedy}",
         "OpenNebula: 1 problem found, 1 notice",
     ]
+
+
+@pytest.mark.parametrize(("leader", "severity"), [(0, "critical"), (1, "degraded")])
+def test_an_impairment_is_critical_only_on_the_leader(zone, run, leader, severity):
+    zone(impaired(ADDRESS), FIT, FIT, leader=leader)
+    assert f"  {severity}: server-0 is wrong [address]" in run(onezone, "check").out
+
+
+def test_a_full_database_is_listed_once(zone, run):
+    *_, full = zone(FIT, FIT, impaired(DATABASE, can_write=False))
+    status = full.answers["one.zone.raftstatus"]
+    full.answers["one.zone.raftstatus"] = status.replace("</R", "<TROUBLE>is full</TROUBLE></R")
+    assert names(run(onezone, "check", "-j")) == "database quorum"
 
 
 def test_a_zone_of_an_earlier_release_is_not_called_well(zone, run):

@@ -64,7 +64,7 @@ def test_each_problem_of_the_list_has_its_runbook(concern, status, runbook):
 @pytest.mark.parametrize(
     ("impairment", "critical", "notices"),
     [
-        (impairments.ADDRESS, [True], 0),
+        (impairments.ADDRESS, [False], 0),
         (impairments.CLOCK, [False], 0),
         (impairments.SETTINGS, [], 1),
     ],

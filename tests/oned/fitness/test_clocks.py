@@ -161,3 +161,21 @@ def test_among_peers_of_an_older_release_it_is_a_lone_server():
     server.mute = ("b",)
     assert server.jump(0) == WELL
     assert server.jump(400 * DAY) == (0, False, True)
+
+
+@pytest.mark.parametrize(
+    ("voters", "peers", "expected"),
+    [
+        (("a",), {}, ["clock_held"]),
+        (VOTERS, {"b": 21, "c": 21}, ["clock_held"]),
+        (VOTERS, {"b": 21, "c": 0}, ["clock_held"]),
+        (VOTERS, {"b": 21}, ["clock_held"]),
+        (VOTERS, {"b": 40, "c": 40}, ["clock", "clock_held"]),
+        (VOTERS, {"b": 0, "c": 0}, ["clock"]),
+    ],
+)
+def test_a_leap_with_the_majority_impairs_nobody(voters, peers, expected):
+    server = settled(voters=voters, **dict.fromkeys(peers, 0))
+    server.peers = {name: days * DAY for name, days in peers.items()}
+    server.jump(21 * DAY)
+    assert [finding.name for finding in server.clock.findings()] == expected

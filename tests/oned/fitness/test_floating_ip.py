@@ -6,12 +6,15 @@ import pytest
 
 from oned.fitness.choice import Choice, Rival, Situation, choose
 from oned.fitness.floating_ip import (
+    NEIGHBOUR_SECONDS,
     REMEMBER_SECONDS,
     ROUND_SECONDS,
+    Attempt,
     FloatingIpProbe,
     Roles,
     Round,
 )
+from oned.fitness.impairments import Severity
 
 IP = "192.0.2.100"
 TICKS = 5
@@ -27,6 +30,7 @@ class Zone:
         self.leaders = "a"
         self.lying = self.mute = self.unable = self.old = self.in_subnet = self.dead = ""
         self.left_over = self.bonded = ""
+        self.deaf = self.proxied = self.walled = self.walled_inside = ""
         self.strangers = set()
         vars(self).update(circumstances)
         self.tick = 0
@@ -47,6 +51,8 @@ class Zone:
                 lambda: Roles(self.leaders[-1], self.names),
                 lambda: self.tick / TICKS,
             )
+            for watch in self.probes[name].watches.values():
+                watch.listens = name not in self.deaf
 
     def run(self, seconds):
         for _ in range(int(seconds * TICKS)):
@@ -55,6 +61,7 @@ class Zone:
                 tick = self.tick + self.phases[name]
                 if tick % round(ROUND_SECONDS * TICKS) == 0 and name not in self.old:
                     self.probes[name].record(IP, self.observe(name))
+                    self.call(name)
                 if tick % TICKS == 0:
                     self.assess(name)
 
@@ -73,6 +80,14 @@ class Zone:
             answers=frozenset(answers | self.strangers),
             askers=frozenset(near - set(self.unable + self.old)),
         )
+
+    def call(self, name):
+        watch, now = self.probes[name].watches[IP], self.tick / TICKS
+        if holder := watch.due_call(now):
+            closed = set(self.deaf) - set(self.proxied)
+            closed |= set(self.walled_inside if holder == name else self.walled)
+            error = "connection refused" if holder in closed else ""
+            watch.record_call(now, holder, Attempt(2633, error, has_connected=not error))
 
     def assess(self, name):
         self.facts[name] = self.probes[name].facts()
@@ -205,3 +220,58 @@ def test_each_server_is_tried_once_if_the_address_does_not_work(fault, failing, 
     assert (zone.leaders, zone.impaired) == (leaders, failing)
     zone.run(REMEMBER_SECONDS + 30)
     assert (zone.leaders, zone.impaired) == (leaders, at_last)
+
+
+@pytest.mark.parametrize(
+    ("segments", "circumstances", "leaders", "impaired", "is_out"),
+    [
+        ("a", {"deaf": "a"}, "a", "a", True),
+        ("abc", {"deaf": "abc"}, "a", "abc", True),
+        ("abc", {"deaf": "ab"}, "ac", "ab", False),
+        ("abc", {"deaf": "c"}, "a", "c", False),
+        ("abc", {"deaf": "abc", "proxied": "abc"}, "a", "", False),
+        ("abc", {"walled": "a", "walled_inside": "a"}, "ab", "a", False),
+        ("abc", {"walled": "abc", "walled_inside": "abc"}, "abc", "abc", True),
+        ("abc", {"walled": "a", "in_subnet": "abc"}, "ab", "a", False),
+        ("abc", {"walled": "a", "in_subnet": "ab"}, "a", "", False),
+        ("abc", {"walled_inside": "abc", "in_subnet": "abc"}, "a", "", False),
+    ],
+)
+def test_the_api_must_answer_at_the_address(*, segments, circumstances, leaders, impaired, is_out):
+    for seed in range(4):
+        zone = Zone(segments, seed=seed, **circumstances)
+        zone.run(NEIGHBOUR_SECONDS + 30)
+        assert (zone.leaders, zone.impaired) == (leaders, impaired)
+        assert zone.ever_impaired == set(impaired)
+        assert any(zone.problems.values()) == is_out
+
+
+def test_a_stale_neighbour_cache_moves_no_leader_but_a_new_firewall_does():
+    zone = Zone("abc", in_subnet="abc", walled="a")
+    zone.run(NEIGHBOUR_SECONDS - 10)
+    zone.walled = ""
+    zone.run(30)
+    assert (zone.leaders, zone.ever_impaired) == ("a", set())
+    zone.walled = "a"
+    zone.run(12)
+    assert (zone.leaders, zone.impaired) == ("ab", "a")
+
+
+@pytest.mark.parametrize(
+    ("errors", "expected"),
+    [
+        (("", "refused"), [("floating_ip", Severity.NOTICE)]),
+        (("refused",) * 2, [("address", Severity.CRITICAL), ("floating_ip", Severity.CRITICAL)]),
+    ],
+)
+def test_a_second_address_may_be_for_other_services(errors, expected):
+    addresses = dict(zip((IP, "2001:db8::1"), errors, strict=True))
+    now = 0
+    interfaces = dict.fromkeys(addresses, "eth0")
+    probe = FloatingIpProbe("a", interfaces, lambda: Roles("a", "a"), lambda: now)
+    while (now := now + 1) < 10:
+        for ip, error in addresses.items():
+            probe.record(ip, Round(holds=True))
+            probe.watches[ip].record_call(now, "a", Attempt(2633, error))
+        findings = [(finding.name, finding.severity) for finding in probe.judge({})]
+    assert findings == expected

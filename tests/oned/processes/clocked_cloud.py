@@ -60,7 +60,7 @@ class Cloud:
         is_billed = str(self.ended) in [each.findtext("OID") for each in records]
         return is_billed and await self.shown(self.rented, "STATE") == RUNNING
 
-    async def set_clock(self, days, *, is_impaired, name="server-0", is_stopped=False):
+    async def set_clock(self, days, *, is_noticed, name="server-0", is_stopped=False):
         if is_stopped:
             await self.zone.stop(name)
         self.zone.machines[name].suffer(Trouble(ahead_seconds=days * DAY))
@@ -70,8 +70,10 @@ class Cloud:
             status = await self.zone.status(name)
             if not status or not await self.zone.leader():
                 return False
-            own = next(it for it in status["fitness"]["servers"] if it["name"] == name)
-            return ("clock" in [it["name"] for it in own["impairments"]]) == is_impaired
+            names = [it["name"] for it in status["problems"] if it["name"].startswith("clock")]
+            # A lone server's clock is the zone's, so its leap is the zone's problem.
+            expected = "clock_held" if len(self.zone.machines) == 1 else "clock"
+            return names == [expected] * is_noticed
 
         await within(GENEROUS_SECONDS, has_noticed)
 

@@ -260,7 +260,12 @@ async def test_a_damaged_database_is_sent_anew_and_never_votes_in_between(tmp_pa
         # Two of three run. With the victim's vote the other one would lead in two seconds.
         await asyncio.sleep(5)
         assert await zone.leader() is None
-        assert (await zone.status(victim))["voted_for"] == -1
+        status = await zone.status(victim)
+        assert status["voted_for"] == -1
+        listed = {(problem["server"], problem["name"]) for problem in status["problems"]}
+        assert ((victim, "database_replaced") in listed) == any(
+            zone.database(victim).parent.glob("one.db.damaged-*")
+        )
         await zone.start(leader)
         await zone.converged()
         assert await zone.is_whole(BACK_SECONDS)

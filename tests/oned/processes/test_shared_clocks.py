@@ -55,6 +55,15 @@ async def logs_in(cloud, token):
     return (await client.call("one.user.info", 0))[0] == "ok"
 
 
+async def test_a_long_stop_is_one_problem_and_no_server_needs_repair(tmp_path):
+    async with running(tmp_path, 3) as cloud:
+        await set_clocks(cloud, 21 * DAY, is_held=True, is_stopped=True)
+        await asyncio.sleep(3)
+        printed = (await cloud.command("onezone", "check")).stdout
+        assert printed.count("[clock_held]") == 1
+        assert not [word for word in ("[clock]", "[stays]", "critical") if word in printed]
+
+
 @pytest.mark.parametrize("servers", [1, 3])
 async def test_leaps_destroy_nothing_and_leave_nothing_behind(tmp_path, servers):
     async with running(tmp_path, servers) as cloud:

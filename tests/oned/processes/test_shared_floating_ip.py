@@ -11,9 +11,9 @@ from benchmarks.measure import Generator
 from benchmarks.systems.on_machines import OnedOnMachines, running
 from lab import history
 from lab.processes import wait_until
-from lab.zonelab.machines import FLOATING
+from lab.zonelab.machines import FLOATING, Network
 from lab.zonelab.trouble import Trouble
-from oned.fitness.floating_ip import HOOK_SECONDS
+from oned.fitness.floating_ip import CALL_SECONDS, HOOK_SECONDS
 
 pytestmark = [
     pytest.mark.integration,
@@ -101,6 +101,47 @@ def test_a_lone_server_says_that_nobody_or_another_machine_has_the_address():
         wait_until(lambda: zone.check_fails_with("another machine has the floating IP"), "shared")
         zone.site.client.ip(f"address del {FLOATING}/24 dev clients")
         wait_until(lambda: not zone.check_fails_with("floating"), "repaired")
+
+
+class Restricted(Zone):
+    """The API of the servers ``names`` listens only on their own addresses."""
+
+    def __init__(self, *names, **options):
+        super().__init__(**options)
+        self.names = names
+
+    def configuration(self, directory):
+        text = super().configuration(directory)
+        if directory.name not in self.names:
+            return text
+        return text.replace("0.0.0.0", self.site.address(directory.name, Network.servers), 1)
+
+
+def test_a_floating_ip_that_refuses_every_client_is_named():
+    zone = Restricted("server-0", "server-1", "server-2")
+    with running(zone):
+        outage = f"critical: The API does not answer at the floating IP {FLOATING}, port 2633"
+        wait_until(lambda: zone.check_fails_with(f"{outage}: connection refused"), "reported")
+        wait_until(lambda: len(zone.impaired()) == 3, "foreseen for the followers")
+
+
+def test_leadership_moves_to_the_server_that_listens_on_the_floating_ip():
+    zone = Restricted("server-0", "server-1")
+    with running(zone):
+        wait_until(lambda: zone.holders() == ["server-2"], "held", 90)
+        wait_until(lambda: zone.check_fails_with("[no_successor]"), "reported")
+        assert zone.check_fails_with("which its LISTEN_ADDRESS excludes")
+        assert not zone.check_fails_with("[floating_ip]")
+
+
+def test_a_leader_whose_api_is_closed_to_other_machines_hands_over():
+    zone = Zone()
+    with running(zone):
+        first = zone.leader()
+        time.sleep(2 * CALL_SECONDS)  # The followers have connected.
+        zone.site.machines[first].ip(f"rule add from {FLOATING} ipproto tcp blackhole")
+        wait_until(lambda: zone.holders() not in ([], [first]), "moved")
+        assert zone.impaired() == [first]
 
 
 def test_the_check_can_be_turned_off():

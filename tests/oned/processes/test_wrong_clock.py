@@ -24,18 +24,18 @@ pytestmark = [
 async def test_a_lone_server_follows_a_week_s_stop_but_no_jump(tmp_path):
     async with running(tmp_path, 1) as cloud:
         for days in (400, -400):
-            await cloud.set_clock(days, is_impaired=True)
+            await cloud.set_clock(days, is_noticed=True)
             assert await cloud.days_ahead() == 0
-            await cloud.set_clock(0, is_impaired=False)
+            await cloud.set_clock(0, is_noticed=False)
 
-        await cloud.set_clock(400, is_impaired=True, is_stopped=True)
+        await cloud.set_clock(400, is_noticed=True, is_stopped=True)
         await asyncio.sleep(retention.FIRST_SECONDS + 2)
         assert "onezone clock-accept" in (await cloud.command("onezone", "check")).stdout
         assert await cloud.is_unharmed()
-        await cloud.set_clock(0, is_impaired=False)
+        await cloud.set_clock(0, is_noticed=False)
 
         short = await cloud.start("ACTION=terminate-hard, TIME=+259200")
-        await cloud.set_clock(7, is_impaired=False, is_stopped=True)
+        await cloud.set_clock(7, is_noticed=False, is_stopped=True)
         await cloud.until(short, "STATE", DONE)
         assert await cloud.is_unharmed()
 
@@ -44,14 +44,14 @@ async def test_what_an_accepted_jump_has_left_in_the_future_comes_back(tmp_path)
     async with running(tmp_path, 1) as cloud:
         daily, time_path = await cloud.start(DAILY), "TEMPLATE/SCHED_ACTION/TIME"
         first = await cloud.shown(daily, time_path)
-        await cloud.set_clock(400, is_impaired=True)
+        await cloud.set_clock(400, is_noticed=True)
         accepted = await cloud.command("onezone", "clock-accept")
         assert (accepted.returncode, accepted.stderr) == (0, "")
         await cloud.until(cloud.rented, "STATE", DONE)
         await cloud.until(daily, time_path, lambda at: at > time.time() + 399 * DAY)
         await cloud.call("zone.purge", "accounting", "0", str(2**32), "", -1)
 
-        await cloud.set_clock(0, is_impaired=False)
+        await cloud.set_clock(0, is_noticed=False)
         await cloud.until(daily, time_path, first)
         await cloud.call("vmpool.calculateshowback", -1, -1, -1, -1)
         assert f"<VMID>{daily}<" in await cloud.call("vmpool.showback", -2, -1, -1, -1, -1)
@@ -61,7 +61,7 @@ async def test_what_an_accepted_jump_has_left_in_the_future_comes_back(tmp_path)
 
 async def test_a_kept_leader_with_a_wrong_clock_goes_by_the_majority_s(tmp_path):
     async with running(tmp_path, 3) as cloud:
-        await cloud.set_clock(400, is_impaired=True, name="server-2")
+        await cloud.set_clock(400, is_noticed=True, name="server-2")
         assert await cloud.call("zone.transferleader", 0, 2, "clock") == 2
         token = await cloud.call("user.login", "oneadmin", "", 3600, -1)
         short = await cloud.start("ACTION=terminate-hard, TIME=+2")

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import time
+import xmlrpc.client
 from pathlib import Path
 
 import pytest
@@ -106,6 +107,25 @@ def test_a_held_level_is_a_notice_until_it_is_released(tmp_path, source_of):
         zone.until(lambda: "[level_held]" not in check().stdout, "it is gone")
     finally:
         zone.down()
+
+
+async def test_a_first_server_that_takes_another_name_has_its_quorum(tmp_path):
+    zone = Zone(tmp_path)
+    try:
+        await zone.found(1)
+        endpoint = zone.endpoints()["server-0"]
+        session = zone.local.auth_file.read_text().strip()
+        server = f'SERVER=[NAME=renamed, ENDPOINT="{endpoint}", SELF=YES]'
+        with xmlrpc.client.ServerProxy(endpoint) as api:
+            assert (await asyncio.to_thread(api.one.zone.addserver, session, 0, server))[0]
+        await asyncio.sleep(2)
+        words = ("check", "--json", "--all")
+        done = await asyncio.to_thread(command, endpoint, zone.local.auth_file, *words)
+        assert findings(done) == {("", "size")}
+        (only,) = json.loads(done.stdout)["ZONE_CHECK"]["SERVERS"]["SERVER"]
+        assert (only["VOTER"], only["LEADS"]) == ("1", "1")
+    finally:
+        await zone.close()
 
 
 def test_a_zone_is_checked_during_its_upgrade_from_0_4(tmp_path, source_of):

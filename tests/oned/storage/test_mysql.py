@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import os
 import signal
+import time
 from contextlib import closing, contextmanager
 
 import pymysql
@@ -528,6 +529,23 @@ def test_fault_is_reported_without_writes_and_stops_nothing(schema, tmp_path, mo
     wait_until(lambda: ("restarted", "x") in schema.rows("system_attributes"), "copied")
     assert_equal(store, schema)
     store.close()
+
+
+def test_the_tables_of_a_new_schema_may_take_seconds(schema, monkeypatch):
+    rows = MySQL._rows
+
+    def slowly(self, sql, *values):
+        if sql.startswith("CREATE TABLE"):
+            time.sleep(2 * mirror.REPORT_SECONDS / len(tables.MYSQL))
+        return rows(self, sql, *values)
+
+    monkeypatch.setattr(MySQL, "_rows", slowly)
+    with closing(found(schema.open())) as store:
+        end = time.monotonic() + 3 * mirror.REPORT_SECONDS
+        while time.monotonic() < end:
+            assert store.mirror.trouble() is None
+            time.sleep(0.05)
+        assert_equal(store, schema)
 
 
 @pytest.mark.parametrize("loss", ["schema", "table", "rows", "old-dump"])

@@ -1,6 +1,7 @@
 """The index of problems reads only what has changed."""
 
 from oned.model.tables.row_changes import RowChange
+from oned.resources.secgroups import enforcement
 from oned.transactions.feed import Feed
 from oned.transactions.problem_index import ProblemIndex
 from tests.oned.api.conftest import config, database, one, server, sources
@@ -33,3 +34,18 @@ async def test_it_follows_rows_and_snapshots_and_reads_nothing_meanwhile(server,
     await one("vn.release", 1, "LEASES=[IP=10.1.0.1]")
     database.versions["db_versioning"] += 1
     assert await full_networks() == []
+
+
+async def test_a_hosts_firewall_error_is_listed_until_its_rules_are_loaded(server, one):
+    async def failing():
+        feed.applied([RowChange("firewall_errors", f"[{host}]", {"host_id": host}, None)])
+        await index.refresh()
+        return [(it.oid, it.cause) for it in index.affected.get("host_firewall", ())]
+
+    index = ProblemIndex(server.changes, feed := Feed(lambda _tables: None))
+    host = await one("host.allocate", "kvm1", "dummy", "dummy", -1)
+    assert await failing() == []
+    await server.changes.decide(enforcement.record_error, host, "a tenant's rule")
+    assert await failing() == [(host, "")]
+    await server.changes.decide(enforcement.confirm_generations, host, [])
+    assert await failing() == []

@@ -255,7 +255,9 @@ class ZoneClock:
         """Yield one finding if this server's clock differs from the zone's time or its peers'."""
         offset = self._own - self._belief.base
         if self._belief.since:
-            if abs(offset) > JUMP_SECONDS:
+            # A leap that the zone's clocks have made together is listed once, as the hold.
+            is_shared = self._is_backed() and self._followed() == self._own
+            if abs(offset) > JUMP_SECONDS and not is_shared:
                 yield _uncertain_time(
                     f"has a clock that jumped to {_distance(offset)} its former time"
                 )

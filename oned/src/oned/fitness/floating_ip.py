@@ -1,4 +1,4 @@
-"""Checks that a floating IP works: that the leader has it, and answers the other servers.
+"""Checks that a floating IP works: that the leader has it, and that the API answers there.
 
 In each *round*, every server *asks* on its interface who has the address, as with an ARP request.
 The holder's kernel answers. The questions are broadcasts, so they also show which servers reach
@@ -7,6 +7,8 @@ and each reports only its own impairment: a fault that makes it less fit to lead
 
 Silence alone proves nothing, because a server may be in a routed site or in a network without ARP.
 It counts only where there is evidence that an answer is due.
+
+The leader also calls the API through the address, and the followers in its subnet connect to it.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from oned.fitness.impairments import ADDRESS, Finding, listed
+from oned.fitness.impairments import ADDRESS, Finding, Severity, listed
 from oned.fitness.probe import Probe
 from oned.fitness.problems import FLOATING_IP
 
@@ -34,6 +36,33 @@ FOLLOWER_SECONDS = 1.9
 
 REMEMBER_SECONDS = 600.0
 """How long a former leader's failure counts, from when the zone's leaders have stopped failing."""
+
+
+CALL_SECONDS = 3.0
+"""Between calls through the floating IP, while they succeed."""
+
+FAILED_CALLS = 3
+"""This many calls in a row must fail."""
+
+NEIGHBOUR_SECONDS = 60.0
+"""How long a follower's kernel may still send to the address's former holder."""
+
+_REFUSED = (
+    "Let the API listen there (LISTEN_ADDRESS in oned.conf), and open its port in the firewall."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """The result of the leader's call through a floating IP, or of a follower's connection.
+
+    Attributes:
+        error: empty after a success.
+    """
+
+    port: int
+    error: str = ""
+    has_connected: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +103,11 @@ class View:
         misses: the leader, if that has the address but does not answer.
         has_worked: it has had an answer from a leader, or has given one, since it started.
         is_failing: it leads, and the address does not work although no cause can be seen.
+        listens: its API would listen on the address. Releases before 0.7 do not say.
+        port: where it calls the API, if it leads and has the address.
+        connects: the leader, if that accepts its connections at the address.
+        cannot_connect: the leader, if that does not.
+        is_refusing: it leads, and the API does not answer at the address.
     """
 
     mac: str = ""
@@ -87,6 +121,11 @@ class View:
     misses: str = ""
     has_worked: bool = False
     is_failing: bool = False
+    listens: bool | None = None
+    port: int = 0
+    connects: str = ""
+    cannot_connect: str = ""
+    is_refusing: bool = False
 
 
 class Roles(NamedTuple):
@@ -171,6 +210,9 @@ class AddressWatch:
 
     Attributes:
         is_missing: this server leads, and its hook has not added the address in time.
+        listens: see ``View``.
+        refusal: why the API does not answer at the address, if this server leads; else empty.
+        is_spare: the API answers at another floating IP, so this one may be for other services.
     """
 
     def __init__(self, server: str, ip: str, interface: str) -> None:
@@ -190,6 +232,14 @@ class AddressWatch:
         self._failed_at = 0.0
         self._is_failing = False
         self.is_missing = False
+        self.listens: bool | None = None
+        self.refusal = ""
+        self.is_spare = False
+        self._callee = ""
+        self._attempt: Attempt | None = None
+        self._failed_calls = 0
+        self._call_at = 0.0
+        self._counts_from: float | None = None
 
     def record(self, observed: Round, leader: str) -> None:
         """Store a round's observations, and update for how long peers and ``leader`` were
@@ -212,6 +262,46 @@ class AddressWatch:
             self._has_answered = self._has_worked = True
         else:
             self._unanswered_rounds += 1
+        if (callee := self._choose_callee(leader)) != self._callee:
+            self._callee = callee
+            self._attempt = None
+            self._failed_calls = 0
+            self._call_at = 0.0
+            self._counts_from = None
+
+    def _choose_callee(self, leader: str) -> str:
+        """Return ``leader`` if this server should be able to reach its API at the address."""
+        if leader == self._server:
+            return leader if self._round.holds or self._round.holds_elsewhere else ""
+        is_near = self._round.is_in_subnet and self.view().reaches == leader
+        return leader if is_near and self.port_of(leader) else ""
+
+    def port_of(self, leader: str) -> int:
+        """Return the port at which a peer calls its own API through the address, or 0."""
+        return self._peers.get(leader, View()).port
+
+    def due_call(self, now: float) -> str:
+        """Return the leader if it is time to try its API at the address, and otherwise ""."""
+        return self._callee if now >= self._call_at else ""
+
+    def record_call(self, now: float, callee: str, attempt: Attempt | None) -> None:
+        """Store the result of what ``due_call`` has asked for. None is no result."""
+        if callee != self._callee:
+            return
+        has_failed = attempt is not None and bool(attempt.error)
+        if callee == self._server or not has_failed:
+            self._counts_from = now
+        elif self._counts_from is None:
+            self._counts_from = now + NEIGHBOUR_SECONDS
+        self._attempt = attempt or self._attempt
+        counts = has_failed and now >= self._counts_from
+        self._failed_calls = self._failed_calls + 1 if counts else 0
+        self._call_at = now if counts else now + CALL_SECONDS
+
+    @property
+    def is_answering(self) -> bool:
+        """Whether the last call or connection through the address has succeeded."""
+        return self._attempt is not None and not self._attempt.error and not self.refusal
 
     def _owners(self, macs: frozenset[str]) -> list[str]:
         """Return the names of the peers that have any of these MAC addresses.
@@ -242,12 +332,17 @@ class AddressWatch:
             misses=self._holder if is_silent else "",
             has_worked=self._has_worked,
             is_failing=self._is_failing,
+            listens=self.listens,
+            port=self._attempt.port if self._attempt and self._callee == self._server else 0,
+            connects=self._callee if self.is_answering else "",
+            cannot_connect=self._callee if self._failed_calls >= FAILED_CALLS else "",
+            is_refusing=bool(self.refusal),
         )
 
     def forget_failure(self) -> None:
         """Clear the remembered failure and all timers, for example because the hook was changed."""
         self._since = {}
-        self._failure = ""
+        self._failure = self.refusal = ""
         self._is_failing = self.is_missing = False
 
     def judge(self, now: float, peers: Mapping[str, View], roles: Roles) -> str:
@@ -273,6 +368,7 @@ class AddressWatch:
             return now - self._since[condition] >= seconds
 
         self._is_failing = self.is_missing = False
+        self.refusal = ""
         if roles.leader == self._server:
             verdict = self._judge_leader(segment, has_lasted)
         else:
@@ -302,7 +398,8 @@ class AddressWatch:
     def _judge_leader(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
         """Return this leader's impairment as a phrase, or "", and update the remembered failure.
 
-        It is impaired if its hook has not added the address in time, or a majority gets no answer.
+        It is impaired if its hook has not added the address in time, a majority gets no answer,
+        or the API does not answer there.
         """
         address = f"the floating IP {self._ip} on {self._interface}"
         if not segment.views[self._server].holds:
@@ -313,7 +410,9 @@ class AddressWatch:
             return f"leads, but its leader hook has not added {address}"
         self._failure = ""
         witnesses = segment.witnesses()
-        if not witnesses or not has_lasted("cut off", LEADER_SECONDS):
+        if not witnesses:
+            return self._judge_calls(segment, has_lasted)
+        if not has_lasted("cut off", LEADER_SECONDS):
             return ""
         if not segment.is_reachable(self._server):
             return self._cut_off(witnesses)
@@ -321,16 +420,45 @@ class AddressWatch:
         self._failure = f"did not answer for {address}, when it last led"
         return f"has {address}, but does not answer {listed(witnesses)} when they ask for it"
 
-    def _judge_follower(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
-        """Return a phrase if this follower still has the address or is cut off from its network.
+    def _judge_calls(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
+        """Set ``refusal``, and return a phrase if the API of this leader answers at no floating IP.
 
-        Return "" otherwise.
+        A firewall may treat the leader's own connections differently from others, so a follower
+        that connects, or a majority that cannot, overrules it.
+        """
+        if (attempt := self._attempt) is None:
+            return ""
+        peers = self._peers
+        is_open = any(view.connects == self._server for view in peers.values())
+        refused = [name for name, view in peers.items() if view.cannot_connect == self._server]
+        if self._failed_calls >= FAILED_CALLS and (attempt.has_connected or not is_open):
+            cause = attempt.error
+        elif not is_open and segment.is_majority(refused):
+            cause = f"{listed(refused)} cannot connect"
+        else:
+            return ""
+        if not has_lasted("refusing", FOLLOWER_SECONDS):
+            return ""
+        self.refusal = f"the floating IP {self._ip}, port {attempt.port}: {cause}"
+        if self.is_spare:
+            return ""
+        self._is_failing = True
+        self._failure = f"did not serve the API at the floating IP {self._ip}, when it last led"
+        return f"does not serve the API at {self.refusal}"
+
+    def _judge_follower(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
+        """Return a phrase if this follower has the address, would not listen there, or is cut off.
+
+        Return "" otherwise. A leader that answers without listening there shows that a proxy does.
         """
         own = segment.views[self._server]
         leader = segment.views.get(segment.roles.leader)
         is_left_over = self._round.holds and leader is not None and leader.mac != own.mac
         if is_left_over and has_lasted("left over", HOOK_SECONDS):
             return f"does not lead, but has the floating IP {self._ip} on {self._interface}"
+        needs_listener = leader is not None and (leader.listens or leader.is_refusing)
+        if self.listens is False and needs_listener and not self.is_spare:
+            return f"would not serve the floating IP {self._ip}, which its LISTEN_ADDRESS excludes"
         if not own.is_asking or segment.is_reachable(self._server):
             return ""
         lost = segment.lost_peers(self._server)
@@ -383,14 +511,29 @@ class FloatingIpProbe(Probe[dict[str, View]]):
         """Update each watch with the peers' views, and yield the resulting findings.
 
         They are ``ADDRESS`` if this server is impaired, and ``FLOATING_IP`` if the leader lacks an
-        address.
+        address, or its API does not answer at one.
         """
         verdicts = []
         for ip, watch in self.watches.items():
             views = {name: facts[ip] for name, facts in peers.items() if ip in facts}
+            watch.is_spare = any(self._serves(other, peers) for other in self.watches.keys() - {ip})
             verdicts.append(watch.judge(self._now(), views, self._roles()))
         if any(verdicts):
             yield ADDRESS.found("; ".join(filter(None, verdicts)))
         outages = [watch.outage(self._roles().leader) for watch in self.watches.values()]
         if any(outages):
             yield FLOATING_IP.found(". ".join(filter(None, outages)))
+        elif refusing := [watch for watch in self.watches.values() if watch.refusal]:
+            yield FLOATING_IP.found(
+                f"The API does not answer at {'; '.join(watch.refusal for watch in refusing)}",
+                severity=Severity.NOTICE if refusing[0].is_spare else None,
+                remedy=_REFUSED,
+            )
+
+    def _serves(self, ip: str, peers: Mapping[str, dict[str, View]]) -> bool:
+        """Return True if the leader's API answers at ``ip``, and this server's would."""
+        watch = self.watches[ip]
+        leader = self._roles().leader
+        if leader not in peers:
+            return watch.is_answering
+        return bool(watch.listens) and peers[leader].get(ip, View()).connects == leader

@@ -66,8 +66,9 @@ ADDRESS = Impairment(
     "address",
     Severity.CRITICAL,
     "It could not hold the floating IP or write the leader's EndpointSlice, its leader hook"
-    " cannot run or does not add the address, or a majority cannot reach it on that network",
-    "Repair the link, the permission or the hook that the message names.",
+    " cannot run or does not add the address, a majority cannot reach it on that network, or its"
+    " API does not answer there",
+    "Repair the link, the permission, the hook or the setting that the message names.",
 )
 
 API_PORT = Impairment(
@@ -110,8 +111,8 @@ HOSTS = Impairment(
 CLOCK = Impairment(
     "clock",
     Severity.DEGRADED,
-    "Its clock differs from the majority's by more than 5 s, or has leapt away from the zone's"
-    " time; or no majority can be had, and it differs from a peer's by more than 10 minutes",
+    "Its clock differs from the majority's by more than 5 s, or has leapt without the majority's;"
+    " or no majority can be had, and it differs from a peer's by more than 10 minutes",
     "Synchronise this server's clock, for example with chrony.",
 )
 

@@ -6,12 +6,12 @@ A *view* is one server's ``Overview`` of all members. A ``Concern`` is one entry
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from oned.fitness import problems, production
 from oned.fitness.choice import EVERYTHING
-from oned.fitness.impairments import DATABASE, listed
+from oned.fitness.impairments import DATABASE, PEERS, listed
 from oned.fitness.overview import Overview, Server, State
 from oned.fitness.problems import Concern
 
@@ -34,12 +34,22 @@ def standing(*views: Overview) -> list[Concern]:
 def gather(*views: Overview) -> list[Concern]:
     """Return what ``standing`` does, but with each protection that the zone lacks on its own."""
     zone = combine(views)
+    leader = leader_of(zone)
     concerns: list[Concern] = []
     for server in zone.servers:
-        concerns += [*of_membership(server), *of_fitness(server)]
+        own = [*of_membership(server), *of_fitness(server)]
+        concerns += own if leader in (None, server) else map(_of_follower, own)
         concerns += [concern for concern in server.problems if concern.server]
     concerns += [*of_leadership(zone, views), *of_quorum(zone), *_of_zone(zone)]
     return list(dict.fromkeys(concerns))
+
+
+def _of_follower(concern: Concern) -> Concern:
+    """Return a follower's concern as at most degraded: an impaired server is no worse than none.
+
+    What it means for the zone is listed as ``quorum`` or ``no_successor``.
+    """
+    return replace(concern, severity=DEGRADED) if concern.severity == CRITICAL else concern
 
 
 def _of_zone(zone: Overview) -> list[Concern]:
@@ -83,7 +93,7 @@ def combine(views: Sequence[Overview]) -> Overview:
         """Return ``server`` with the problems from its own view, or else from another view.
 
         An unreachable server is completed only from its own view, which then also supplies its
-        impairments.
+        impairments and contacts.
         """
         itself = own.get(server.name)
         if server.state is not State.UNREACHABLE:
@@ -91,7 +101,7 @@ def combine(views: Sequence[Overview]) -> Overview:
                 server, problems=itself.problems if itself else known.get(server.name, ())
             )
         if itself:
-            return replace(server, impairments=itself.impairments, problems=itself.problems)
+            return replace(itself, voter=server.voter, leads=server.leads, state=server.state)
         return server
 
     servers = tuple(map(completed, views[0].servers))
@@ -132,22 +142,14 @@ def of_fitness(server: Server) -> Iterator[Concern]:
 def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern]:
     """Yield a concern for each obstacle to an automatic transfer of leadership.
 
-    These are an impaired leader that stays, the lack of a fit successor, impairments that an
-    administrator has accepted, and transfers that are turned off.
+    These are an impaired leader that stays, impairments that an administrator has accepted, and
+    transfers that are turned off.
     """
     leader = leader_of(zone)
     others = [server for server in zone.servers if server.voter and server is not leader]
     if leader and others and zone.leader_stays and leader.state is State.IMPAIRED:
         text = f"{leader.name} is impaired, but still leads: {zone.leader_stays}"
         yield problems.STAYS.concern(text, server=leader.name)
-    if (
-        leader
-        and others
-        and not any(server.state in {State.FIT, State.UNKNOWN} for server in others)
-    ):
-        text = f"No fit server could take over from {leader.name}"
-        remedy = f"Repair {listed(server.name for server in others)}."
-        yield problems.NO_SUCCESSOR.concern(text, remedy=remedy)
     for kept in (server for server in zone.servers if server.despite):
         accepted = "any impairment" if EVERYTHING in kept.despite else ", ".join(kept.despite)
         text = f"An administrator lets {kept.name} lead despite {accepted}"
@@ -160,31 +162,95 @@ def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern
 
 
 def of_quorum(zone: Overview) -> Iterator[Concern]:
-    """Yield concerns if the zone lacks a quorum or a leader, or one more failure would stop it."""
-    voters = [it for it in zone.servers if it.voter]
-    absent = [it.name for it in voters if not _votes(it)]
-    up = len(voters) - len(absent)
+    """Yield concerns if the zone lacks a quorum or a leader, or would not survive a failover.
+
+    A zone that was meant to have fewer than three servers gets only the notice ``size``.
+    """
+    leader = leader_of(zone)
+    if leader and any(concern.name == problems.WRITES_STALLED.name for concern in leader.problems):
+        return  # The leader has seen what follows from the votes.
+    voters = [server for server in zone.servers if server.voter]
+    writers = [server for server in voters if _can_write(server)]
+    able = [server for server in writers if _is_heard(server, zone)]
+    absent = [server.name for server in voters if server not in able]
     needed = len(voters) // 2 + 1
-    counted = f"{up} of {len(voters)} voters can vote, and a quorum needs {needed}"
+    counted = f"{len(able)} of {len(voters)} voters can vote, and a quorum needs {needed}"
     remedy = f"Bring back {listed(absent)}."
-    if absent and up < needed:
+    # Raft deposes a leader that no majority answers, so a leader disproves missing reports.
+    if absent and len(writers if leader else able) < needed:
         remedy += " If they are lost, see docs/how-to/recover-from-a-disaster.md."
         yield problems.NO_QUORUM.concern(f"The zone refuses changes: {counted}", remedy=remedy)
         return
-    if leader_of(zone) is None:
+    if leader is None:
         yield problems.NO_LEADER.concern("The zone has no leader")
-    if absent and up == needed:
+    if absent and len(able) <= needed:
         yield problems.QUORUM.concern(f"One more failure stops the zone: {counted}", remedy=remedy)
-    elif 0 < len(voters) < _VOTERS_FOR_FAILOVER:
+    elif 0 < len(voters) < _VOTERS_FOR_FAILOVER <= len(zone.servers):
+        learners = listed(server.name for server in zone.servers if not server.voter)
         text = (
+            f"One more failure stops the zone: {len(voters)} of {len(zone.servers)} servers"
+            " can vote"
+        )
+        yield problems.QUORUM.concern(text, remedy=f"Let {learners} run and catch up.")
+    else:
+        yield from _of_size(len(voters))
+        if leader and (others := [server for server in able if server is not leader]):
+            yield from _of_succession(leader, others, min(needed, len(others)))
+
+
+def _of_size(voters: int) -> Iterator[Concern]:
+    """Yield a notice if so many voters are too few for a failover."""
+    if 0 < voters < _VOTERS_FOR_FAILOVER:
+        yield problems.SIZE.concern(
             "The zone has one voter, so there is no failover: it stops when that server does"
-            if len(voters) == 1
+            if voters == 1
             else "The zone has two voters, and a quorum needs both: it stops when either does"
         )
-        yield problems.SIZE.concern(text)
 
 
-def _votes(server: Server) -> bool:
-    """Return True if a voter is able to vote: it is reachable, and its database works."""
-    is_broken = any(it.name == DATABASE.name for it in server.impairments)
-    return server.state is not State.UNREACHABLE and not is_broken
+def _of_succession(leader: Server, others: Collection[Server], needed: int) -> Iterator[Concern]:
+    """Yield ``no_successor`` unless one of ``others`` could be elected, and then serve clients.
+
+    ``others`` are the followers that can vote, and an election takes ``needed`` of their votes.
+    Only a critical impairment keeps a server from serving.
+    """
+    electable = [
+        server
+        for server in others
+        if sum(_has_contact(server, voter) for voter in others) >= needed
+    ]
+    if not electable:
+        text = f"No server could be elected without {leader.name}: too few reach each other"
+        remedy = f"Repair the network between {listed(server.name for server in others)}."
+        yield problems.NO_SUCCESSOR.concern(text, remedy=remedy)
+    elif all(any(it.severity == CRITICAL for it in server.impairments) for server in electable):
+        text = f"No fit server could take over from {leader.name}"
+        remedy = f"Repair {listed(server.name for server in electable)}."
+        yield problems.NO_SUCCESSOR.concern(text, remedy=remedy)
+
+
+def _can_write(server: Server) -> bool:
+    """Return False if a server is known to be unable to store a vote or an entry."""
+    return not _has(server, DATABASE.name) if server.can_write is None else server.can_write
+
+
+def _is_heard(server: Server, zone: Overview) -> bool:
+    """Return True if a server is reachable, or a reachable one has contact with it."""
+    return any(
+        witness is server or server.name in (witness.hears or ())
+        for witness in zone.servers
+        if witness.state is not State.UNREACHABLE
+    )
+
+
+def _has_contact(one: Server, other: Server) -> bool:
+    """Return True unless one of two running servers has lastingly lost the other."""
+    return one is other or not any(
+        _has(server, PEERS.name) and server.hears is not None and peer.name not in server.hears
+        for server, peer in ((one, other), (other, one))
+    )
+
+
+def _has(server: Server, impairment: str) -> bool:
+    """Return True if a server has the impairment with this name."""
+    return any(shown.name == impairment for shown in server.impairments)

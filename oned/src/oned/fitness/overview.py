@@ -46,6 +46,8 @@ class Server:
         clock_offset_seconds: how far its clock is ahead of the zone's time, if that is known.
         problems: what it reports beside its impairments, of itself or of the zone.
         auto_transfer: false if it is known to have automatic transfers turned off.
+        hears: the servers with which it has contact, if that is known.
+        can_write: whether its disk takes votes and entries. Releases before 0.7 do not say.
     """
 
     id: int
@@ -58,6 +60,8 @@ class Server:
     clock_offset_seconds: float | None = None
     problems: tuple[Concern, ...] = ()
     auto_transfer: bool = True
+    hears: tuple[str, ...] | None = None
+    can_write: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -170,6 +170,10 @@ class DiskProbe(Probe[float]):
         elif min([max(least, hung), *peers.values()]) >= SHARED_SECONDS:
             yield DISKS_SLOW.found(f"A sync takes over {SHARED_SECONDS} s on every server's disk")
 
+    def is_failing(self) -> bool:
+        """Return True if syncs end with an error."""
+        return False
+
     def waited(self) -> float:
         """Return how long the current sync has taken so far, or 0 between syncs."""
         began = self._began

@@ -134,7 +134,8 @@ FLOATING_IP = Problem(
     "floating_ip",
     Severity.CRITICAL,
     Subject.ZONE,
-    "The leader's hook has not added the floating IP after 8 s",
+    "The leader's hook has not added the floating IP after 8 s, or the API does not answer there."
+    " A notice if it answers at another floating IP",
     "Check RAFT_LEADER_HOOK, and read the hook's output in the leader's log.",
     failover=True,
     runbook="OneZoneFloatingIPInDoubt",
@@ -144,7 +145,7 @@ QUORUM = Problem(
     "quorum",
     Severity.CRITICAL,
     Subject.ZONE,
-    "A voter is missing, and one more failure would stop the zone",
+    "A server is missing or cannot vote, and one more failure would stop the zone",
     "Bring back the missing servers.",
     failover=True,
     runbook="OneZoneQuorumAtRisk",
@@ -154,7 +155,7 @@ NO_SUCCESSOR = Problem(
     "no_successor",
     Severity.CRITICAL,
     Subject.ZONE,
-    "No fit server could take over from the leader",
+    "If the leader failed, no server could be elected, or only one with a critical impairment",
     "Repair the other servers.",
     failover=True,
     runbook="OneZoneServerImpaired",
@@ -192,7 +193,7 @@ SIZE = Problem(
     "size",
     Severity.NOTICE,
     Subject.ZONE,
-    "The zone has one or two voters",
+    "The zone has one or two servers",
     "For high availability, run three servers.",
     failover=True,
 )
@@ -237,6 +238,15 @@ MYSQL_BEHIND = Problem(
     "Repair MySQL. The server then brings the copy up to date by itself.",
 )
 
+DATABASE_REPLACED = Problem(
+    "database_replaced",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "Its database was damaged and replaced in the last seven days, and the damaged file is kept",
+    "Check this server's disk and memory. Then delete the damaged files.",
+    runbook="OneZoneDatabaseTrouble",
+)
+
 PEER_NAMES = Problem(
     "peer_names",
     Severity.DEGRADED,
@@ -270,8 +280,7 @@ TROUBLE = Problem(
     "trouble",
     Severity.CRITICAL,
     Subject.SERVER,
-    "Its database is unusable, or it refuses a peer's data, finds that the databases differ, or"
-    " has a floating IP in doubt",
+    "It refuses a peer's data, finds that the databases differ, or has a floating IP in doubt",
     "Read its log, and docs/how-to/troubleshooting.md.",
     failover=True,
     runbook="OneZoneDatabaseTrouble",
@@ -629,6 +638,14 @@ HOST_DISK_FULL = Problem(
     runbook="OneZoneDatastoreFilling",
 )
 
+HOST_FIREWALL = Problem(
+    "host_firewall",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "A host that is in service cannot load the rules of its VMs' security groups",
+    "Repair the cause, which 'onevm show' of a VM on that host names. Loading is retried.",
+)
+
 HOST_OFFLINE = Problem(
     "host_offline",
     Severity.NOTICE,
@@ -685,6 +702,8 @@ IMAGE_ERROR = Problem(
     "Delete the image, and create it again.",
 )
 
+_RUNBOOKS = {impairments.DATABASE.name: "OneZoneDatabaseTrouble"}
+
 ALL: dict[str, Problem] = {
     impairment.name: Problem(
         impairment.name,
@@ -693,7 +712,7 @@ ALL: dict[str, Problem] = {
         impairment.probe,
         impairment.remedy,
         failover=True,
-        runbook="OneZoneServerImpaired",
+        runbook=_RUNBOOKS.get(impairment.name, "OneZoneServerImpaired"),
         after_seconds=impairment.after_seconds,
     )
     for impairment in impairments.ALL.values()

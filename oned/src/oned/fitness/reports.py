@@ -58,6 +58,7 @@ class FitnessReport:
         stays: why it still leads although it is impaired; else empty.
         problems: what it has found beside impairments. Release 0.5 ignores this field.
         auto_transfer: its ``RAFT/AUTO_TRANSFER``.
+        can_write: whether its disk takes votes and entries. Releases before 0.7 do not say.
     """
 
     timing: Timing
@@ -70,3 +71,4 @@ class FitnessReport:
     problems: tuple[Concern, ...] = ()
     auto_transfer: bool = True
     leads: bool | None = None
+    can_write: bool | None = None

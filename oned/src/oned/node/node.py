@@ -531,6 +531,10 @@ class Node:
         """Describe problems of this server or its peers, as phrases to follow the server's name."""
         return list(self._report.of_troubles())
 
+    def conflicts(self) -> list[str]:
+        """Return ``troubles`` without the state of this server's database."""
+        return list(self._report.of_conflicts())
+
     async def reset_server(self, server_id: ServerId) -> None:
         """Request that a follower be sent a new snapshot, regardless of its log.
 

@@ -82,6 +82,10 @@ class Report:
             yield "waits for its disk: its database is stuck"
         elif database != "ok":
             yield f"takes no part in the zone: its database is {database}"
+        yield from self.of_conflicts()
+
+    def of_conflicts(self) -> Iterator[str]:
+        """Yield the troubles other than this server's database: peers' data and floating IPs."""
         for member in self._replica.core.configuration.members:
             refused = self._membership.refused(member)
             if refused:

@@ -357,7 +357,9 @@ def _build_problem_displays(
 
     shared = api.changes.services
     index = ProblemIndex(api.changes, feed)
-    node.fitness.add(Conditions(shared, report, is_readable), Objects(index, is_readable))
+    node.fitness.add(
+        Conditions(shared, report, is_readable, node.conflicts), Objects(index, is_readable)
+    )
     blocked_vms = survival.Survival(SurvivalWatch(api.changes, feed), is_readable)
     survival.add_metrics(registry, blocked_vms.count)
     node.fitness.add(Ldap(shared), OpenId(shared), blocked_vms)

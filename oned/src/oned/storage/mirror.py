@@ -270,7 +270,8 @@ class Mirror:
                 is_over = filling is not None and self._now() > filling + LONG_FILL_SECONDS
                 return Trouble.REFILL if is_over else self._failure.trouble
             times = [time for time in (self._behind_since, self._round_started) if time is not None]
-            if not times or self._now() < min(times) + REPORT_SECONDS:
+            # A healthy MySQL needs seconds for the tables of a new schema.
+            if not times or self._now() < max(min(times), self._copier.created_at) + REPORT_SECONDS:
                 return None
         return Trouble.SLOW if filling is None else Trouble.REFILL
 

@@ -17,6 +17,7 @@ from dataclasses import replace
 import structlog
 
 from oned.errors import StorageError
+from oned.raft.timing import NOT_YET
 from oned.raft.types import Index
 from oned.storage import tables
 from oned.storage.levels import Source
@@ -42,6 +43,7 @@ class Copier:
         index: the last entry that the schema has.
         loaded: what the schema held when this server took it as its content.
         fill_started: when the copy of all tables began, if one is running or has just failed.
+        created_at: when MySQL last created a table.
     """
 
     def __init__(self, schema: Schema, server: Server, now: Callable[[], float]) -> None:
@@ -52,6 +54,7 @@ class Copier:
         self.is_attached = False
         self.loaded: Replica | None = None
         self.fill_started: float | None = None
+        self.created_at = NOT_YET
         self._is_connected = False
         self._has_diverged = False
         self._disk = ""
@@ -83,7 +86,7 @@ class Copier:
         state = local.state
         if task is Task.TAKE:
             raise StorageError(Trouble.DUMP.message(f"the schema {schema.name} holds a dump"))
-        schema.create_tables()  # it may lack those of newer levels
+        schema.create_tables(self._note_creation)  # it may lack those of newer levels
         self._layout = schema.layout()
         is_valid = replica is not None and replica.disk == state.disk and not self._has_diverged
         if state.initialised or replica is None or replica.index < 0:
@@ -100,6 +103,9 @@ class Copier:
         if state.initialised and (task is Task.FILL or not is_valid):
             self._fill(source)
         self.is_attached = True
+
+    def _note_creation(self) -> None:
+        self.created_at = self._now()
 
     def detach(self, *, has_diverged: bool = False) -> None:
         """Close the connection. With ``has_diverged``, the next ``attach`` copies all tables."""

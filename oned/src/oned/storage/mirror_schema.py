@@ -9,7 +9,7 @@ database.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol, Self
 
@@ -98,7 +98,7 @@ class Schema(Protocol):
         """
         ...
 
-    def create_tables(self) -> None:
+    def create_tables(self, on_created: Callable[[], None] = ...) -> None:
         """Create the missing tables."""
         ...
 

@@ -401,12 +401,13 @@ class MySQL:
         idle = "SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND = 'Sleep' AND TIME >= ?"
         return (session,) in self._rows(idle, (IDLE_SECONDS,))
 
-    def create_tables(self) -> None:
+    def create_tables(self, on_created: Callable[[], None] = lambda: None) -> None:
         if self.layout().keys() >= {"replica", *tables.REPLICATED}:
             return
         with self._translated(f"create tables in the schema {self.name}"):
             for sql in (_REPLICA, *tables.MYSQL):
                 self._rows(f"{sql} ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE {self._collation}")
+                on_created()
 
     def label(self, server: str, disk: str, zone_uuid: str, *, is_complete: bool) -> None:
         """Record the owner in the ``replica`` row.

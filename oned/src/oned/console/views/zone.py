@@ -109,9 +109,9 @@ def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Concern]:
     if not views:
         return []
     zone = outlook.combine(views)
-    by_name = {entry.name: entry for entry in zone.servers}
+    by_id = {entry.id: entry for entry in zone.servers}
     for server in servers:
-        if (fitness := by_name.get(server["name"])) is not None:
+        if (fitness := by_id.get(server["id"])) is not None:
             server["fitness"] = {
                 "state": fitness.state.value,
                 "impairments": sorted({impairment.name for impairment in fitness.impairments}),

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -73,6 +74,7 @@ class FitnessWatch:
         self.exchange = Exchange(replica, connections, runtime, clock=self.clock, own=self._report)
         self._assessment = Assessment()
         self.exchange.on_report = self._assessment.hear
+        self._disks: list[DiskProbe] = []
         self._choice = Choice()
         self._troubled_at: dict[ServerId, float] = {}
         self._transfers_made = 0
@@ -83,6 +85,7 @@ class FitnessWatch:
     def add(self, *probes: Probe[Any]) -> None:
         """Add probes, before the node starts."""
         self._assessment.probes += probes
+        self._disks += [probe for probe in probes if isinstance(probe, DiskProbe)]
         for probe in probes:
             if probe.is_prompt:
                 probe.share_now = partial(self._share_now, probe)  # type: ignore[method-assign]
@@ -139,13 +142,8 @@ class FitnessWatch:
         stays = self._choice.stays if core.is_leading else ""
         if leader is not None and leader.name in reports:
             stays = reports[leader.name].stays
-        members = {self._name: (core.server_id, self._settings.solo)}
-        if not self._settings.solo:
-            members |= {
-                member.name: (member.server_id, member.voter)
-                for member in core.configuration.members
-            }
-        reports[self._name] = self._report(Timing(self._now(), 0.0))
+        members = {self._name: (core.server_id, False)} | self._members()
+        reports[self._name] = replace(self._report(Timing(self._now(), 0.0)), hears=tuple(reports))
         servers = []
         for name, (server_id, is_voter) in sorted(members.items(), key=lambda item: item[1]):
             report = reports.get(name)
@@ -163,6 +161,8 @@ class FitnessWatch:
                     clock_offset_seconds=None if offset is None else round(offset, 3) or 0.0,
                     problems=report.problems if report else (),
                     auto_transfer=report is None or report.auto_transfer,
+                    hears=report.hears if report else None,
+                    can_write=report.can_write if report else None,
                 )
             )
         return Overview(
@@ -172,6 +172,27 @@ class FitnessWatch:
             recent_transfers=len(self.exchange.transfers),
             transfers_made=self._transfers_made,
             leader_stays=stays,
+        )
+
+    def _members(self) -> dict[str, tuple[ServerId, bool]]:
+        """Return each member's ID and whether it votes, by name.
+
+        This server is found by its ID, and keeps its own name: until its restart, the zone may list
+        it under another.
+        """
+        core = self._replica.core
+        if self._settings.solo:
+            return {self._name: (core.server_id, True)}
+        names = {core.server_id: self._name}
+        return {
+            names.get(member.server_id, member.name): (member.server_id, member.voter)
+            for member in core.configuration.members
+        }
+
+    def _can_write(self) -> bool:
+        """Return True if the database works, and the disk's test syncs neither fail nor hang."""
+        return self._status.trouble is None and not any(
+            disk.is_failing() or disk.waited() >= stalls.STALL_SECONDS for disk in self._disks
         )
 
     def _problems(self) -> tuple[Concern, ...]:
@@ -212,6 +233,7 @@ class FitnessWatch:
             leads=self._replica.core.is_leading,
             problems=self._problems(),
             auto_transfer=self._settings.config.raft.auto_transfer,
+            can_write=self._can_write(),
         )
 
     async def _assess_and_act(self) -> None:
@@ -231,10 +253,7 @@ class FitnessWatch:
         core = self._replica.core
         now = self._now()
         reports = self.exchange.fresh()
-        members = () if self._settings.solo else core.configuration.members
-        voters = [member.name for member in members if member.voter]
-        if self._settings.solo:
-            voters = [self._name]
+        voters = [name for name, (_, is_voter) in self._members().items() if is_voter]
         self.clock.tick(voters, list(filter(self.exchange.is_unknown, voters)))
         self._assessment.renew(now, self._own_findings(reports), reports)
         findings = self._assessment.findings
@@ -299,7 +318,7 @@ class FitnessWatch:
         }
         rivals = []
         for name, server_id in voters.items():
-            if name == self._name:
+            if name == self._name or server_id == core.server_id:
                 continue
             if (report := reports.get(name)) is None:
                 has_majority = self.exchange.is_unknown(name)

@@ -12,6 +12,7 @@ from oned.resources.datastores.model import Datastore
 from oned.resources.hosts import maintenance
 from oned.resources.hosts.model import ERROR, MONITORED, OFFLINE, Host
 from oned.resources.problems.affected import ALL_HOSTS, Affected
+from oned.resources.secgroups.model import ERRORS as FIREWALL_ERRORS
 
 FULL = 0.9
 """The used fraction of a capacity from which it is reported as a problem."""
@@ -45,6 +46,16 @@ def of_maintenance(call: Call, body: str) -> Iterator[Affected]:
         if count := sum(it.vm in host.vms for it in movers if it.reason and it.round == row.round):
             text = f"is in maintenance, but {count:,} of its VMs cannot leave it"
             yield Affected(problems.HOST_NOT_EMPTIED, "host", host.oid, text)
+
+
+def of_firewall(call: Call, body: str) -> Iterator[Affected]:
+    """Yield a problem if a host could not load its rule set, unless it is down or offline.
+
+    The host's message is left out, because it may quote the rules of any tenant.
+    """
+    host = Host.parse(body)
+    if host.state not in (ERROR, OFFLINE) and FIREWALL_ERRORS.get(call.reader, host.oid):
+        yield Affected(problems.HOST_FIREWALL, "host", host.oid, "cannot load its firewall rules")
 
 
 def read_datastore(_call: Call, body: str) -> Iterator[Datastore]:

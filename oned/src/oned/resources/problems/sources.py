@@ -23,6 +23,7 @@ from oned.resources.networks.lease_rows import LEASES
 from oned.resources.networks.model import Network
 from oned.resources.problems import guests, hardware
 from oned.resources.problems.affected import Affected
+from oned.resources.secgroups.model import ERRORS
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups.rows import FAILURES
 from oned.resources.vms.model import Vm
@@ -34,6 +35,7 @@ Fact: TypeAlias = Affected | hardware.HostFacts | Datastore
 
 _AMONG = "IN (SELECT value FROM json_each(?1))"
 _STUCK = f"SELECT host_id FROM {MOVERS.name} WHERE host_id {_AMONG} AND reason != ''"
+_UNFILTERED = f"SELECT host_id FROM {ERRORS.name} WHERE host_id {_AMONG}"
 _VM_CODES = ", ".join(sorted(str(state.value) for state in {*guests.FAILED_STATES, State.PENDING}))
 
 
@@ -67,6 +69,7 @@ class Source:
 ALL = (
     Source(Host.KIND, hardware.read_host),
     Source(Host.KIND, hardware.of_maintenance, {MOVERS.name: "host_id"}, {MOVERS.level: _STUCK}),
+    Source(Host.KIND, hardware.of_firewall, {ERRORS.name: "host_id"}, {ERRORS.level: _UNFILTERED}),
     Source(Datastore.KIND, hardware.read_datastore),
     Source(Network.KIND, guests.of_network, {LEASES.name: "network_id"}),
     Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),

@@ -86,9 +86,14 @@ def _server_xml(server: Server) -> str:
         "despite": ",".join(server.despite),
         "clock_offset": "" if offset is None else offset,
         "auto_transfer": int(server.auto_transfer),
+        "can_write": "" if server.can_write is None else int(server.can_write),
     }
+    hears = "".join(f"<NAME>{xml.escape(name)}</NAME>" for name in server.hears or ())
+    hears_xml = "" if server.hears is None else f"<HEARS>{hears}</HEARS>"
     impairments_xml = "".join(xml.record("IMPAIRMENT", asdict(each)) for each in server.impairments)
-    return xml.record("SERVER", fields, impairments_xml + _problems_xml(server.problems))
+    return xml.record(
+        "SERVER", fields, impairments_xml + _problems_xml(server.problems) + hears_xml
+    )
 
 
 def _release_leader(call: Call, oid: int) -> int:

@@ -12,10 +12,12 @@ from oned.model.tables.entry import Reader
 from oned.node import Node
 from oned.server.probes import machine, production
 from oned.server.probes.address import Address
+from oned.server.probes.api_call import ApiCaller
 from oned.server.probes.api_port import ApiPort
 from oned.server.probes.backups import Backups
 from oned.server.probes.cleartext import Cleartext
 from oned.server.probes.credentials import Credentials
+from oned.server.probes.damage import Damage
 from oned.server.probes.descriptors import Descriptors
 from oned.server.probes.keys import Keys
 from oned.server.probes.mysql import MySQLCopy
@@ -57,7 +59,8 @@ def build(
     cleartext = Cleartext(node.sources.now)
     api.on_cleartext = cleartext.note
     name = environment.server_name
-    network = Network(name, hooks, lambda: roles_of(node, name))
+    caller = ApiCaller(config, tables, lambda: api.changes.services.zone_id)
+    network = Network(name, hooks, lambda: roles_of(node, name), caller)
     disk = machine.Disk(
         node.store.path,
         is_readable,
@@ -69,6 +72,7 @@ def build(
         machine.Cpu(has_peers),
         Descriptors(),
         disk,
+        Damage(node.store.path),
         Address(hooks, leads),
         ApiPort(environment.server_name, node.configuration),
         *([network] if config.raft.floating_ip_check else []),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from oned.fitness import conditions, problems
@@ -25,6 +25,7 @@ class Conditions(Probe[None]):
         services: of this server.
         report: returns ``/status``, and the elections that this server has seen.
         is_readable: whether this server has the zone's tables, and can read them.
+        conflicts: returns this server's troubles but for its database, which is an impairment.
     """
 
     name = "conditions"
@@ -34,7 +35,9 @@ class Conditions(Probe[None]):
         services: TransactionServices,
         report: Callable[[], Mapping[str, Any]],
         is_readable: Callable[[], bool],
+        conflicts: Callable[[], Sequence[str]] = tuple,
     ) -> None:
+        self._conflicts = conflicts
         self._services = services
         self._report = report
         self._is_readable = is_readable
@@ -47,7 +50,7 @@ class Conditions(Probe[None]):
         The zone's state comes from ``/status`` and the database. If it shows no problem, it is not
         examined again for ``_QUIET_SECONDS``, or until Raft's state changes.
         """
-        if troubles := self._services.database.troubles():
+        if troubles := self._conflicts():
             yield problems.TROUBLE.found("; ".join(troubles))
         if not self._services.audit.is_enabled:
             yield problems.AUDIT_OFF.found("has its audit trail disabled")

@@ -131,10 +131,14 @@ class Disk(pace.DiskProbe):
                 f"has lost its database: {self._database} was deleted or replaced"
             )
             yield replace(finding, remedy=_DELETED)
-        elif self._failures >= FAILURES and self._is_working():
+        elif self.is_failing() and self._is_working():
             yield DATABASE.found(f"cannot write to {self._directory}: {self._error}")
         if self._shortage:
             yield DISK_SPACE.found(f"has a nearly full disk: {self._shortage} in {self._directory}")
+
+    def is_failing(self) -> bool:
+        """Return True if the last ``FAILURES`` test writes have failed."""
+        return self._failures >= FAILURES
 
     def loses_writes(self) -> bool:
         """Return True if the database's file is gone, and no peer keeps a copy of new writes."""

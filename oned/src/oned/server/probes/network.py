@@ -1,4 +1,4 @@
-"""Asks the floating IP's network, as with ARP, which machine has the address.
+"""Asks the floating IP's network, as with ARP, which machine has the address, and calls it.
 
 Each *round* of questions goes to ``oned.fitness.floating_ip``, which evaluates the answers.
 """
@@ -16,6 +16,7 @@ from oned.fitness.impairments import Finding
 from oned.leader_hooks.inquiry import Inquiry
 from oned.leader_hooks.runner import HookRunner
 from oned.node import Node
+from oned.server.probes import api_call
 
 
 def roles_of(node: Node, server: str) -> Roles:
@@ -31,12 +32,21 @@ def roles_of(node: Node, server: str) -> Roles:
 class Network(FloatingIpProbe):
     """Checks the floating IPs that the leader hook's arguments name, while hooks run."""
 
-    def __init__(self, server: str, hooks: HookRunner, roles: Callable[[], Roles]) -> None:
+    def __init__(
+        self,
+        server: str,
+        hooks: HookRunner,
+        roles: Callable[[], Roles],
+        caller: api_call.ApiCaller | None = None,
+    ) -> None:
         addresses = {str(floating.address.ip): floating for floating in hooks.addresses or ()}
         interfaces = {ip: floating.interface for ip, floating in addresses.items()}
         super().__init__(server, interfaces, roles, time.monotonic)
         self._server = server
         self._hooks = hooks
+        self._caller = caller
+        for ip, watch in self.watches.items():
+            watch.listens = caller.listens(ip) if caller else None
         self._inquiries = {ip: Inquiry(floating) for ip, floating in addresses.items()}
         # Its own thread neither delays the address's renewal nor queues behind a stuck disk.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="inquiry")
@@ -45,6 +55,26 @@ class Network(FloatingIpProbe):
         self._repairs = hooks.repairs
 
     async def run(self) -> None:
+        """Ask for each floating IP, and try the API there, until cancelled."""
+        async with asyncio.TaskGroup() as tasks:
+            for ip in self.watches if self._caller else ():
+                tasks.create_task(self._keep_calling(ip))
+            await self._keep_asking()
+
+    async def _keep_calling(self, ip: str) -> None:
+        """Call the API through ``ip`` as the leader, or connect to it as a follower, when due."""
+        assert self._caller is not None
+        watch = self.watches[ip]
+        while True:
+            await asyncio.sleep(ROUND_SECONDS)
+            if holder := watch.due_call(self._now()):
+                if holder == self._server:
+                    attempt = await self._caller.call(ip)
+                else:
+                    attempt = await api_call.connect(ip, watch.port_of(holder))
+                watch.record_call(self._now(), holder, attempt)
+
+    async def _keep_asking(self) -> None:
         """Observe and record each floating IP every ``ROUND_SECONDS``, until cancelled."""
         try:
             while self._inquiries:

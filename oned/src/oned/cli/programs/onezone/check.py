@@ -146,14 +146,15 @@ def _examine(session: Session, zone: etree._Element) -> _Result:
             answers[key] = first  # its own endpoint may be in a network that we are not in
     views = survey.views([first, *rest] if first.status.get("STATE") != "0" else [first])
     combined = outlook.combine(views) if views else _without_fitness(answers)
-    by_name = {name: answer for (_, name), answer in answers.items()}
+    by_id = {oid: answer for (oid, _), answer in answers.items()}
     concerns = outlook.standing(*views or [combined])
     troubled = {concern.server for concern in concerns if concern.name == TROUBLE.name}
     skipped = []
     for server in combined.servers:
-        answer = by_name.get(server.name, survey.Answer())
+        answer = by_id.get(server.id) or by_id.get(-1) or survey.Answer()
         # Servers before release 0.6 tell this only in their Raft status.
-        if (trouble := answer.status.get("TROUBLE")) and server.name not in troubled:
+        is_listed = server.name in troubled or server.can_write is not None
+        if (trouble := answer.status.get("TROUBLE")) and not is_listed:
             concerns.append(TROUBLE.concern(f"{server.name} {trouble}", server=server.name))
         if answer.error and server.state is not State.UNREACHABLE:
             skipped.append(f"what only {server.name} itself reports. {answer.error}")

@@ -104,6 +104,7 @@ def _overview(answer: _Element) -> Overview:
 def _server(element: _Element) -> Server:
     """Parse one SERVER element of ``one.zone.fitness``."""
     fields = ("NAME", "SEVERITY", "DETAIL", "REMEDY")
+    hears = element.find("HEARS")
     return Server(
         id=int(element.findtext("ID", "")),
         name=element.findtext("NAME", ""),
@@ -117,6 +118,8 @@ def _server(element: _Element) -> Server:
         despite=tuple(filter(None, element.findtext("DESPITE", "").split(","))),
         problems=tuple(map(_concern, element.iterfind("PROBLEM"))),
         auto_transfer=element.findtext("AUTO_TRANSFER") != "0",
+        hears=None if hears is None else tuple(name.text or "" for name in hears),
+        can_write={"0": False, "1": True}.get(element.findtext("CAN_WRITE", "")),
     )
 
 

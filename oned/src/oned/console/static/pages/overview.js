@@ -33,11 +33,12 @@ export const overview = {
     // The zone's list has objects only by their IDs, and the items name them.
     const unnamed = (list = []) => list.filter(({ name }) => !items.some((entry) => entry.problem === name));
     const [problems, notices] = [unnamed(zone?.problems), unnamed(zone?.notices)];
-    const isBad = items.some((it) => it.tone === "bad") || problems.some((it) => it.is_critical);
-    const verdict = isBad ? ["bad", "Needs attention"] : items.length + problems.length ? ["warn", "Has warnings"] : ["good", "All right"];
+    // Those who do not see the zone get a verdict on their own objects.
+    const verdict = healthOf(zone?.problems ?? items.map((it) => ({ is_critical: it.tone === "bad" })));
+    const isNotice = (it) => zone && !zone.problems.some(({ name }) => name === it.problem);
     return [
       heading("Overview", { beside: recent && (zone || !sees_zone) && badge(...verdict) }, h("a.button.primary", { href: "#/vms/new" }, "Create VM")),
-      items.length + problems.length + notices.length > 0 && h("ul.problems", { "aria-label": "What needs attention" }, problems.map(problem), items.map(item), notices.map(notice)),
+      items.length + problems.length + notices.length > 0 && h("ul.problems", { "aria-label": "What needs attention" }, problems.map(problem), items.map((it) => item(isNotice(it) ? { ...it, tone: "info" } : it)), notices.map(notice)),
       main.has && firstSteps(page, main.has),
       h("div.tiles", { "data-key": "counts" },
         countTile("Virtual machines", "vms", main.vms), sees_hosts && countTile("Hosts", "hosts", main.hosts), zone && servers(zone), availability && availabilityTile(availability)),
