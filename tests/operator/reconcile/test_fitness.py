@@ -111,9 +111,9 @@ def test_the_condition_comes_with_the_first_report_and_outlasts_an_outage():
 def test_impairments_change_nothing_else_in_the_status():
     fit, impaired = status_of(reports([], [], [])), status_of(reports([LATE], [CUT_OFF], []))
     assert fit.condition("Ready").status == fit.condition("Reconciled").status == "True"
-    assert (
-        impaired.model_copy(update={"conditions": fit.conditions, "problems": fit.problems}) == fit
-    )
+    assert impaired.diagnosis == fit.diagnosis.model_copy(update={"verdict": "Critical"})
+    others = {name: getattr(fit, name) for name in ("conditions", "problems", "diagnosis")}
+    assert impaired.model_copy(update=others) == fit
     assert [it.type for it in impaired.conditions if it not in fit.conditions] == ["AllServersFit"]
     (notice,) = notices_of_change(fit, impaired)
     assert (notice.type, notice.reason) == ("Warning", "ServersImpaired")
