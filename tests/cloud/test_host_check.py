@@ -12,9 +12,9 @@ from contextlib import contextmanager
 import pytest
 
 from lab.cloudlab import servers
-from lab.cloudlab.cloud import DATASTORES, Cloud, settle
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
 from lab.cloudlab.servers import Servers
-from lab.hostlab import bmc, openvswitch
+from lab.hostlab import bmc, guests, openvswitch
 from lab.hostlab.lab import Host, Lab, temporary
 from oned.cli.client import ApiError
 from oned.controller import checker
@@ -411,3 +411,41 @@ def test_a_storage_host_needs_no_registration(cloud: Cloud, host: Host) -> None:
     assert output.startswith(f"WARNING: Datastore {store}: oneadmin cannot write")
     as_root(host, f"chown oneadmin {DATASTORES}/{store}; gpasswd -d oneadmin libvirt")
     assert onehost_check(cloud, host.address)[:2] == (0, f"{host.address}: no problems found\n")
+
+
+def test_scheduler_forecast_and_maintenance_know_what_a_host_lacks(
+    cloud: Cloud, host: Host
+) -> None:
+    def text(path: str) -> str:
+        return cloud.info("vm", vm).findtext(path, "")
+
+    oid = cloud.host_id(host)
+    template = vm_template(cloud.import_image("tiny", guests.tiny()))
+    wishes = f'SCHED_REQUIREMENTS="ID={oid}" SCHED_DS_REQUIREMENTS="ID=101" HA_POLICY=RESTART'
+    with broken(host, f"rm {SHARED}; install -d -o oneadmin {SHARED}", LINK_AGAIN):
+        assert findings(cloud, host)
+        vm = cloud.call("vm.allocate", f"{template} {wishes}", False)
+        settle(lambda: "Datastore 101 is not mounted" not in text(".//SCHED_MESSAGE"))
+    settle(lambda: text("LCM_STATE") != "3", 3 * checker.STORAGE_SECONDS)
+
+    cloud.call("vm.update", vm, "HA_POLICY=RESTART", 0)
+    with broken(host, OWN_MOUNT.format("rw"), LINK_AGAIN):
+        assert findings(cloud, host)
+        assert "is other storage" in cloud.call("vm.ha", vm)
+    assert findings(cloud, host) == []
+
+    cloud.call("host.flush", oid)
+    settle(lambda: "EMPTIED" not in cloud.call("host.maintenance", oid), 120)
+    host.cut()
+    try:
+        settle(lambda: not cloud.info("host", oid).findtext("TEMPLATE/ERROR"))
+        cloud.call("host.status", oid, 0, True)
+        time.sleep(12)  # Longer than HA_FENCE_DELAY.
+        assert "waiting for the host" in cloud.call("host.maintenance", oid)
+        assert host.has_power()
+    finally:
+        host.heal()
+    settle(lambda: cloud.call("host.maintenance", oid) != "<MAINTENANCE/>", 120)
+    assert f"one-{vm}" in host.domains()
+    cloud.call("vm.action", "terminate-hard", vm)
+    settle(lambda: text("STATE") != "6")

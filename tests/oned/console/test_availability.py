@@ -208,7 +208,7 @@ async def test_a_blocked_vm_is_a_problem_and_an_unchanged_zone_costs_nothing(adm
     assert (await findings(), watch.forecasts) == ([], [])
 
     await one("vm.update", local, "HA_POLICY=RESTART", 1)
-    because = "that host cannot be fenced, and it is not on shared storage"
+    because = "its host cannot be fenced, and it is not on shared storage"
     assert await findings(local) == [f"VM 1 would not restart if its host failed: {because}"]
     await one("cluster.update", 0, "HA_POLICY=RESTART", 1)
     assert (await findings())[0].endswith("cannot be fenced. Also affected: 1")

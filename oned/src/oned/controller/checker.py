@@ -12,6 +12,7 @@ while the leader has a current monitoring report from it.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
@@ -54,6 +55,11 @@ SETTLE_SECONDS = 5.0
 """Changes that come within this time cause one check."""
 RECHECK_SECONDS = (30, 120, 480, 1920)
 """The pauses after which a host with findings is checked again. Then it is left alone."""
+STORAGE_SECONDS = 60
+"""The pause between checks of a host that lacks shared storage, for as long as it does.
+
+The scheduler and the forecast rely on that finding, so it must not outlast its cause.
+"""
 CONCURRENT_MAX = 4
 PAUSE_SECONDS = 2.0
 """The pause after each automatic check, so that at most two begin in a second."""
@@ -247,7 +253,9 @@ class Checker:
         plan = self._changes.read(self._planner.plan, oid)
         if plan is None or plan.host is None or not plan.host.has_reported:
             return
-        begun = self._begun.get(oid) or self._changes.read(findings.load, oid).basis
+        if (begun := self._begun.get(oid)) is None:
+            stored = self._changes.read(findings.load, oid)
+            begun = "" if stored.unmounted or stored.unshared else stored.basis
         self._begun[oid] = plan.basis
         if begun != plan.basis or oid in self._returned:
             self._returned.discard(oid)
@@ -257,10 +265,17 @@ class Checker:
         """Check a host repeatedly, sleeping for the next of ``pauses`` seconds before each attempt.
 
         Stops early once the host's current plan has no findings, except that an attempt with a
-        pause of 0 is always made. An attempt is skipped while the host is down.
+        pause of 0 is always made. An attempt is skipped while the host is down. A host that lacks
+        shared storage is checked until it has it.
         """
-        for pause in pauses:
+        planned = iter(pauses)
+        while True:
             stored = self._changes.read(findings.load, oid)
+            pause = next(planned, math.inf)
+            if stored.unmounted or stored.unshared:
+                pause = min(pause, STORAGE_SECONDS)
+            if pause == math.inf:
+                return
             if pause and not stored.lines and stored.basis == self._begun.get(oid):
                 return
             await asyncio.sleep(pause)
@@ -321,7 +336,12 @@ class Checker:
         device = done.plan.host.device
         kept = before.on_request if before.device == device and not is_requested else ()
         new_findings = Findings(
-            done.plan.basis, tuple(done.findings), device, (*kept, *done.on_request)
+            done.plan.basis,
+            tuple(done.findings),
+            device,
+            (*kept, *done.on_request),
+            done.unmounted,
+            done.unshared,
         )
         findings.record(call, oid, new_findings, self._reports[oid][1]["warnings"])
 

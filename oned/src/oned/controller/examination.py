@@ -28,13 +28,14 @@ _PORTS_MAX = 2
 
 @dataclass
 class Examination:
-    """One check. ``run`` fills in the last three attributes.
+    """One check. ``run`` fills in the last five attributes.
 
     Attributes:
         peers: those of the plan that are not known to be down.
         is_idle: no VM is on the host or on its way there.
         device: the fence device to ask for its status, if any.
         on_request: the findings about that device, and about a new login.
+        unmounted, unshared: as in ``oned.resources.hosts.findings.Findings``.
     """
 
     ask: Callable[[str, Subjects], Awaitable[Checked]]
@@ -46,6 +47,8 @@ class Examination:
     findings: list[str] = field(default_factory=list)
     on_request: list[str] = field(default_factory=list)
     skipped: list[str] = field(default_factory=list)
+    unmounted: tuple[str, ...] = ()
+    unshared: tuple[str, ...] = ()
 
     async def run(self) -> None:
         """Query the host and its peers, and append to ``findings``, ``on_request`` and ``skipped``.
@@ -65,6 +68,7 @@ class Examination:
         asked_at = self.now()
         own = await self.ask(plan.name, subjects)
         self.findings += [*comparison.clock(own, asked_at, self.now()), *comparison.fencing(plan)]
+        self.unmounted = tuple(own.get("unmounted", ()))
         self.skipped += [*own["skipped"], *plan.skipped]
         self.skipped += [f"the way to {name}, which the zone cannot reach" for name in down]
         await asyncio.gather(self._compare(own), self._ask_device())
@@ -89,7 +93,9 @@ class Examination:
         differing = comparison.differing(own, peers)
         again = [stamp for stamp in visit["stamps"] if stamp["directory"] in differing]
         later = await self.ask(name, Subjects(close=True, stamps=again))
-        self.findings += comparison.sharing(own, peers, later["stamps"])
+        unshared = dict(comparison.unshared(own, peers, later["stamps"]))
+        self.unshared = tuple(unshared)
+        self.findings += unshared.values()
         self.findings += comparison.migration(name, own, peers)
 
     async def _ask_device(self) -> None:

@@ -46,7 +46,12 @@ def differing(own: Checked, peers: Peers) -> list[str]:
 
 
 def sharing(own: Checked, peers: Peers, later: Mapping[str, Stamp]) -> Iterator[str]:
-    """Yield a warning for each datastore that should be shared, but matches no peer's storage.
+    """Yield the warnings of ``unshared``."""
+    return (warning for _, warning in unshared(own, peers, later))
+
+
+def unshared(own: Checked, peers: Peers, later: Mapping[str, Stamp]) -> Iterator[tuple[str, str]]:
+    """Yield the path and a warning for each shared datastore that matches no peer's storage.
 
     ``own`` has the stamps that the host read before the peers did, and ``later`` those it read
     afterwards. One matching peer is enough: a peer that differs is reported by its own check. No
@@ -62,10 +67,11 @@ def sharing(own: Checked, peers: Peers, later: Mapping[str, Stamp]) -> Iterator[
             name for name, other in seen.items() if other["is_mounted"] or not stamp["is_mounted"]
         ]
         if others and path not in own.get("unmounted", ()):
-            yield (
+            warning = (
                 f"{path} is not shared: it is other storage than on {', '.join(others)}."
                 " Give all hosts of the cluster the same storage under that name"
             )
+            yield path, warning
 
 
 def _is_same(before: Stamp, after: Stamp, other: Stamp | None) -> bool:

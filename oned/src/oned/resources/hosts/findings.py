@@ -23,19 +23,23 @@ CHARACTERS_MAX = 8000
 """The size limit for the findings of one check. Further findings are only counted."""
 
 
-class Findings(Struct, frozen=True):
+class Findings(Struct, frozen=True, omit_defaults=True):
     """The result of a check.
 
     Attributes:
         basis: a digest of what the zone asked of the host. Another one needs another check.
         on_request: the findings of the parts that only a requested check has.
         device: a digest of the host's fence device at that time.
+        unmounted: the directories of shared datastores that the host has not mounted.
+        unshared: those that are other storage than on the other hosts.
     """
 
     basis: str = ""
     lines: tuple[str, ...] = ()
     device: str = ""
     on_request: tuple[str, ...] = ()
+    unmounted: tuple[str, ...] = ()
+    unshared: tuple[str, ...] = ()
 
 
 class _Row(NamedTuple):
@@ -52,6 +56,11 @@ def load(call: Call, oid: int) -> Findings:
     return msgspec.json.decode(row.body, type=Findings) if row else Findings()
 
 
+def of_warned(call: Call, host: Host) -> Findings:
+    """Return a host's findings. They are not read if its WARNING shows that it has none."""
+    return load(call, host.oid) if host.template.get("WARNING") else Findings()
+
+
 def record(call: Call, oid: int, found: Findings, reported: Sequence[str]) -> None:
     """Store a check's findings and update the host's WARNING, unless they are unchanged.
 
@@ -61,6 +70,8 @@ def record(call: Call, oid: int, found: Findings, reported: Sequence[str]) -> No
     # A report withdraws its warning as soon as the cause is gone, which a copy would prevent.
     lines = _limited([it for it in dict.fromkeys(found.lines) if it not in reported])
     found = msgspec.structs.replace(found, lines=lines, on_request=_limited(found.on_request))
+    if not call.has(Level.MAINTENANCE):
+        found = msgspec.structs.replace(found, unmounted=(), unshared=())
     if host is None or found == (before := load(call, oid)):
         return
     with Draft(call) as draft:

@@ -18,7 +18,7 @@ from oned.transactions.survival_watch import SurvivalWatch
 INTERVAL_SECONDS = 2.0
 
 _BECAUSE = {
-    Cause.FENCING: "that host cannot be fenced",
+    Cause.FENCING: "its host cannot be fenced",
     Cause.STORAGE: "it is not on shared storage",
     Cause.ZONE: "the zone may not restart it now",
     Cause.PLACEMENT: "no other host can take it",

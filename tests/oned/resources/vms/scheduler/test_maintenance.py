@@ -6,9 +6,11 @@ import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
-from oned.resources.hosts import maintenance
+from oned.resources.datastores import Datastore
+from oned.resources.hosts import findings, maintenance, reports
 from oned.resources.hosts.model import DISABLED, OFFLINE, Host
 from oned.resources.problems import hardware
+from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import emptying
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
 from tests.oned.resources.support.fencing_zone import A, B, C
@@ -111,7 +113,33 @@ def test_a_busy_vm_moves_afterwards_and_unresched_holds_one_back(zone):
 def test_a_vm_that_is_put_on_an_emptied_host_stays(zone):
     zone.call("host.flush", A)
     zone.deploy()
-    assert (zone.maintain(), stage(zone), zone.hosts()) == ({}, "EMPTIED", [A])
+    assert (stage(zone), zone.hosts()) == ("EMPTIED", [A])
+    assert "<MOVED>0</MOVED><TOTAL>1</TOTAL>" in zone.call("host.maintenance", A)
+
+
+def test_no_vm_returns_to_a_silent_host(zone):
+    zone.deploy()
+    zone.call("host.flush", A)
+    zone.maintain()
+    zone.known.decide(reports.record_error, A, "Lost the connection")
+    zone.call("host.status", A, 0, True)
+    assert zone.maintain() == {0: ("BUSY", "waiting for the host to answer")}
+    assert zone.hosts() == [B]
+
+
+def test_a_host_without_the_mount_gets_no_vm(zone):
+    def check(host, *unmounted):
+        found = findings.Findings(lines=unmounted, unmounted=unmounted)
+        zone.known.decide(findings.record, host, found, [])
+
+    zone.deploy()
+    store = Datastore.load(zone.known, Vm.load(zone.known, 0).current_history.ds_id)
+    for host in (B, C):
+        check(host, store.base_path)
+    zone.call("host.flush", A)
+    assert zone.maintain()[0][1].endswith(f"Datastore {store.oid} is not mounted on hosts: 1,2")
+    check(C)
+    assert zone.maintain()[0] == ("MOVED", "moved to kvm-c")
 
 
 def test_the_vms_of_a_fenced_host_restart_elsewhere(zone):

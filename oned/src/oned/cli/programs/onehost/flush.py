@@ -46,7 +46,7 @@ class Flush:
                 self._session.call("one.host.status", oid, _DISABLE)
         if not through_outages(self._begin):
             self._progress = compat.Marks(self._session).progress
-        self._follow(wait=wait, advice="Fix the causes above, and flush again.")
+        self._follow(wait=wait, advice="Fix the causes above, and flush again to see them move.")
 
     def bring_back(self, *, wait: bool) -> None:
         """Enable the hosts, and have their VMs return. ``wait`` and errors are as for ``run``."""
@@ -102,5 +102,5 @@ class Flush:
         for host_id in self._hosts:
             host = self._session.document("one.host.info", host_id)
             if host.find(f"VMS[ID='{oid}']") is not None:
-                return "MOVED", f"moved to {host.findtext('NAME')}"
+                return "MOVED", f"is on {host.findtext('NAME')}"
         return ("FAILED", "the return has ended") if self._is_return else ("GONE", "has left")

@@ -99,6 +99,7 @@ class HostFailure:
         any_method = _fencing_obstacle(host, hosts)
         self._power_obstacle = any_method or _device_obstacle(call, host)
         self._can_blocklist = not any_method and phases.can_blocklist(call, host)
+        self._unshared_paths = findings.of_warned(call, host).unshared
         self._zone_obstacle = _zone_obstacle(call)
         # Affined VMs on a failed host do not hold each other back.
         call.assume(replace(host, state=ERROR))
@@ -150,8 +151,16 @@ class HostFailure:
         is_blocked = self._can_blocklist and policy.accepts_blocklist(call, vm)
         if self._power_obstacle and not (is_blocked or evacuation.has_fenced_home(call, vm)):
             yield Cause.FENCING, self._power_obstacle
-        yield Cause.STORAGE, policy.obstacle(run)
+        yield Cause.STORAGE, policy.obstacle(run) or self._unshared(vm)
         yield Cause.ZONE, self._zone_obstacle or restore_guard.objection(call, vm, "restart")
+
+    def _unshared(self, vm: Vm) -> str:
+        """Return an obstacle if the host's last check found the VM's datastore unshared, or ""."""
+        paths = self._unshared_paths
+        store = self._call.peek(Datastore, vm.current_history.ds_id) if paths else None
+        if store and store.base_path in paths:
+            return f"On its host, datastore {store.name} is other storage than on the other hosts"
+        return ""
 
     def _place(self, vm: Vm, *, is_recreated: bool) -> Steps[None]:
         """Book the best other host for a VM in this simulation.
@@ -274,5 +283,5 @@ def _device_obstacle(call: Call, host: Host) -> str:
     if not host.template.get("FENCE_AGENT"):
         return "Its host has no fence device"
     if findings.load(call, host.oid).on_request:
-        return "Its host's fence device or login failed the last check"
+        return "Its host's fence device or login failed the last check. Fix that, and check again"
     return ""

@@ -81,6 +81,7 @@ class Request(NamedTuple):
         group_needs: its needs plus those of the affined VMs that must follow it.
         networks: chooses networks in a cluster, or raises ``NoPlacement``.
         wants_restart: in this cluster, it should restart elsewhere if its host fails.
+        mount_refusal: why a host cannot reach a system datastore, or the VM's images.
     """
 
     needs: Capacity
@@ -97,6 +98,7 @@ class Request(NamedTuple):
     group_needs: Capacity | None = None
     networks: Callable[[int], Connections] = lambda _cluster: ()
     wants_restart: Callable[[int], bool] = lambda _cluster: False
+    mount_refusal: Callable[[int, int], str] = lambda _host, _datastore: ""
 
 
 class Placement(NamedTuple):
@@ -232,7 +234,10 @@ def _fit(request: Request, host: HostOffer, stores: list[DatastoreOffer]) -> Pla
     if stores[1:] and request.wants_restart(host.cluster):
         stores = sorted(stores, key=lambda store: not store.allows_restart)
     for store in stores:
-        if host.cluster in store.clusters and not (lack := _lack_of_room(request, host, store)):
+        if host.cluster not in store.clusters:
+            continue
+        lack = _lack_of_room(request, host, store) or request.mount_refusal(host.oid, store.oid)
+        if not lack:
             reason = request.refusal(host.oid) or request.hardware_refusal(host.oid)
             try:
                 return reason or Placement(host.oid, store.oid, request.networks(host.cluster))

@@ -15,7 +15,8 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import usage
 from oned.resources.datastores import Datastore
-from oned.resources.hosts.model import Capacity
+from oned.resources.hosts import findings
+from oned.resources.hosts.model import Capacity, Host
 from oned.resources.vms import affinity, software
 from oned.resources.vms.capacity import demand, vnc_ports
 from oned.resources.vms.capacity.dedicated import booking
@@ -96,7 +97,19 @@ def build_request(
         group_needs=_total(needs, *map(demand.capacity, followers)) if followers else None,
         networks=cache(screening.networks.choose) if screening.networks else lambda _cluster: (),
         wants_restart=partial(policy.wants_restart, call, vm),
+        mount_refusal=lambda host, store: _mount_refusal(call, vm, offers.hosts[host], store),
     )
+
+
+def _mount_refusal(call: Call, vm: Vm, host: Host, datastore: int) -> str:
+    """Name a datastore of the VM that the host's last check found unmounted, or return ""."""
+    if not (unmounted := findings.of_warned(call, host).unmounted):
+        return ""
+    of_images = (disk.get("DATASTORE_ID", "") for disk in vm.spec.vectors("DISK"))
+    for oid in (datastore, *map(int, filter(str.isdecimal, of_images))):
+        if (store := call.peek(Datastore, oid)) and store.base_path in unmounted:
+            return f"Datastore {oid} is not mounted"
+    return ""
 
 
 def _total(*needs: Capacity) -> Capacity:

@@ -69,7 +69,7 @@ def subjects(call: Call, row: Maintenance) -> list[int]:
         return [mover.vm for mover in movers if not mover.is_visitor]
     present = call.load(Host, row.host_id).vms
     known = {mover.vm for mover in movers}
-    return sorted(known | present if row.stage == Stage.EMPTYING else known - present)
+    return sorted(known | present)
 
 
 def report(call: Call, row: Maintenance) -> Steps[dict[int, Progress]]:
@@ -94,7 +94,13 @@ def progress(call: Call, row: Maintenance, oid: int) -> Progress:
     if not is_on_host and (is_returning or not is_there):
         return Progress(Standing.GONE, "gone")
     if (is_home and not run.spans_hosts) if is_returning else not is_there:
-        return Progress(Standing.MOVED, f"moved to {vm.current_history.hostname}")
+        host = vm.current_history.hostname
+        return Progress(Standing.MOVED, f"{'is on' if is_returning else 'moved to'} {host}")
+    if row.stage == Stage.EMPTIED:
+        return Progress(Standing.FAILED, "it has come since. To move it, flush the host again")
+    if is_returning and call.view(Host, row.host_id).template.get("ERROR"):
+        # A migration to a silent host would get that host fenced.
+        return Progress(Standing.BUSY, "waiting for the host to answer")
     error = vm.template.get("ERROR") or f"see: onevm log {oid}"
     if _has_failed(run, row.host_id):
         return Progress(Standing.FAILED, f"{run.state.name}: {error}")
