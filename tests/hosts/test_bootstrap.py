@@ -228,3 +228,29 @@ def test_harden_gives_a_running_zone_the_profile(installed_lab):
     )
     assert not re.search("http://", first.shell("onezone show 0"))
     first.shell("oneuser show --user alice --password secret")
+
+
+def test_one_command_goes_back_in_time_and_one_recovers_a_lost_quorum(installed_lab):
+    switch_off(installed_lab)
+    first, second, third = computers = installed_lab.boot_computers("back-0", "back-1", "back-2")
+    at_once(computers, "dpkg -i /mnt/1.deb")
+    (command,) = JOIN.findall(first.shell("oned bootstrap 192.168.150.104"))
+    at_once([second, third], command)
+    first.shell("onegroup create kept; onedb backup /root/zone.bck; onegroup create mistake")
+
+    key = "--recovery-key /etc/one/recovery.key"
+    output = first.shell(f"onedb restore /root/zone.bck {key} --force --keep-servers")
+    assert "The server leads. Next, run 'onezone reclaim'" in output
+    assert "Nothing differs" in first.shell("onegroup create later; onezone reclaim")
+    wait_until(lambda: states(first) == WHOLE, "the others follow", 120)
+    wait_until(lambda: installed_lab.holders("192.168.150.104") == {"back-0"}, "one has the IP")
+    groups = third.shell("onegroup list")
+    assert [name in groups for name in ("kept", "mistake", "later")] == [True, False, True]
+
+    shutil.copy(f"/proc/{first.pid}/root/etc/one/recovery.key", f"/proc/{third.pid}/root/root")
+    first.cut_power()
+    second.cut_power()
+    output = third.shell("onedb restore --recovery-key /root/recovery.key --confirm")
+    assert ("now has the zone's CA" in output, "The server leads" in output) == (True, True)
+    assert "later" in third.shell("onegroup create last; onegroup list")
+    assert JOIN.findall(third.shell("oned invite"))
