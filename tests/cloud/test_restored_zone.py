@@ -153,6 +153,24 @@ def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
     remove_unknown(cloud, later.vm)
 
 
+def test_kept_servers_go_back_in_time_while_their_leader_has_the_hosts(
+    cloud: Cloud, zone: Servers, tmp_path: Path
+) -> None:
+    guest = Guest.boot(cloud, zone, vm_template(cloud.import_image("tiny", guests.tiny())))
+    cloud.wait_for_boot(guest.vm)
+    leader, before = zone.leader()[0], obeyed(cloud)
+    onedb(zone.local, leader, "backup", tmp_path / "zone.bck")
+    follower = next(name for name in zone.local.servers if name != leader)
+    zone.inject(Fault.KILL, follower)
+    onedb(zone.local, follower, "restore", tmp_path / "zone.bck", "--force", "--keep-servers")
+    zone.heal()
+    settle(lambda: obeyed(cloud) & before)
+    cloud.client = zone.client()
+    settle(lambda: "<STATE>COMPARED<" not in cloud.call("zone.differences", 0))
+    assert cloud.boots(guest.vm) == [1]
+    guest.act("poweroff-hard", State.POWEROFF)
+
+
 @contextmanager
 def copied(zone: Servers, backup: Path, directory: Path) -> Iterator[LocalZone]:
     """Restore a zone of one server that cannot reach the original's servers. Do not start it."""
