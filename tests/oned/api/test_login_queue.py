@@ -236,6 +236,16 @@ async def test_neighbours_of_many_forgotten_jobs_wait_one_turn_together(door, da
     assert set(await neighbours) == {(True, WAIT_SECONDS)}
 
 
+async def test_a_hash_is_doubtful_only_once_many_names_have_failed_from_its_address(door):
+    queue = door.services.login_queue
+    waiting, elsewhere = (login_queue.Attempt(b"a", b"a", address) for address in (NAT, "home"))
+    await door("cron:old")
+    assert not queue.is_doubtful(waiting)
+    for number in range(NAMES_FREE):
+        await door(f"user{number}:guess")
+    assert (queue.is_doubtful(waiting), queue.is_doubtful(elsewhere)) == (True, False)
+
+
 async def test_known_passwords_tokens_and_services_do_not_wait(door, database):
     give_tokens(database, generated(1))
     key = users.by_name(database, "serveradmin").password

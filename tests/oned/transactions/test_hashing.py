@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from oned.transactions import hashing
-from oned.transactions.hashing import THREADS, Hasher, Job
+from oned.transactions.hashing import THREADS, WRONG_SHARE, Hasher, Job
 
 SECONDS = 0.1
 
@@ -24,7 +24,7 @@ async def hasher(virtual_time, monkeypatch):
 
 
 def check(hasher, source, password="right", **options):
-    return hasher.submit(Job(source, SimpleNamespace(compute=lambda: password), **options))
+    return hasher.submit(Job(source, SimpleNamespace(compute=lambda: password), "right", **options))
 
 
 async def seconds_for(results):
@@ -34,18 +34,18 @@ async def seconds_for(results):
     return now() - started
 
 
-async def test_doubtful_passwords_get_one_thread(hasher):
-    jobs = [check(hasher, f"host{n}", "wrong", is_doubtful=True) for n in range(10)]
-    assert await seconds_for([check(hasher, "home")]) < 2 * SECONDS
-    assert await seconds_for(jobs) == pytest.approx(9 * SECONDS, 0.01)
+async def test_doubtful_passwords_get_their_share_if_wrong_and_one_thread_if_right(hasher):
+    for password, share in (("right", 1), ("wrong", WRONG_SHARE)):
+        jobs = [check(hasher, f"host{n}", password, is_doubtful=lambda: True) for n in range(20)]
+        assert 20 * SECONDS / await seconds_for(jobs) == pytest.approx(share, rel=0.05)
 
 
-@pytest.mark.parametrize(("source", "threads"), [("client", THREADS - 1), ("flood", THREADS)])
-async def test_a_flood_leaves_threads_to_200_right_passwords(hasher, source, threads):
+@pytest.mark.parametrize("source", ["client", "flood"])
+async def test_a_flood_hardly_delays_200_right_passwords(hasher, source):
     for _ in range(500):
-        check(hasher, "flood", "wrong", is_doubtful=True)
+        check(hasher, "flood", "wrong", is_doubtful=lambda: True)
     await asyncio.sleep(2)
-    assert await seconds_for(check(hasher, source) for _ in range(200)) < 210 * SECONDS / threads
+    assert await seconds_for(check(hasher, source) for _ in range(200)) < 240 * SECONDS / THREADS
 
 
 async def test_sources_take_turns_and_the_longest_queue_gives_way(hasher, monkeypatch):

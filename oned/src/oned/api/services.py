@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import TypeAlias
 
@@ -15,6 +16,7 @@ from oned.api.clients import Clients
 from oned.api.freshness import Freshness
 from oned.api.logins.authenticator import Authenticator, LacksKey, NeedsToken
 from oned.api.logins.login_queue import PATIENCE_SECONDS, Attempt, LoginQueue, TooManyGuesses
+from oned.api.logins.password_checks import Origin
 from oned.api.logins.tickets import Tickets
 from oned.api.metrics import Metrics
 from oned.api.peer_calls import PeerCalls
@@ -151,7 +153,8 @@ class Services(TransactionServices):
         if ask_directory := ask_directory or self.ask_directory:
             await ask_directory(session, address)
         if attempt:
-            await self.authenticator.verify_password(session, lambda: self.database.reader, attempt)
+            origin = Origin(attempt.network, partial(self.login_queue.is_doubtful, attempt))
+            await self.authenticator.verify_password(session, lambda: self.database.reader, origin)
         caller = self.caller(session, address, via=via)
         is_repeat = attempt is not None and attempt.is_repeat
         if caller is None and not is_repeat and protection.is_on(self.database.reader):

@@ -389,7 +389,6 @@ NAMES = {
     "oned.telemetry.metrics:Metrics.snapshot": "oned.compat.members:snapshot",
     "oned.telemetry.metrics:Metrics.sync": "oned.compat.members:sync",
     "oned.template.text:quoted": "oned.compat.retired:quoted",
-    "oned.transactions.hashing:WRONG_SHARE": "oned.compat.retired:WRONG_SHARE",
     "oned.transactions.readers:Gathered": "oned.transactions.readers:TrackedReader",
     "oned.transactions.readers:TrackedReader.rest_on": "depend_on",
     "oned.transactions.readers:Unasked": "oned.transactions.readers:NeedsHostQuery",

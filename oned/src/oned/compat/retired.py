@@ -68,7 +68,6 @@ Extents: TypeAlias = Mapping[tuple[int, str], int]
 DISK_OPTIONS = ("SIZE", "DEV_PREFIX", "TARGET", "READONLY", "CACHE", "IO", "DISCARD")
 OF_NETWORKS = r"(?i)network|lease|address"
 CHECKPOINT_SECONDS = 5.0
-WRONG_SHARE = 0.25
 MOUNTED = ("shared", "qcow2")
 ORDERS_LEVEL = levels.Level.VMS
 VLANS_LEVEL = levels.Level.HOSTS

@@ -1,12 +1,14 @@
 """Computes slow password hashes in threads, with limits on CPU, memory and the queue's length.
 
 A job's *source* is the address of a login, or the user whose call stores a password. Sources take
-turns. How often a password may be tried is decided before, in ``oned.api.logins.login_queue``.
+turns. ``oned.api.logins.login_queue`` decides how often a password may be tried, and which attempts
+are *doubtful*. Those share one thread, which rests after each wrong password.
 """
 
 from __future__ import annotations
 
 import asyncio
+import hmac
 from collections import OrderedDict
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -24,6 +26,9 @@ QUEUED_MAX = 512
 Each holds a connection, so this is half of the default MAX_CONN.
 """
 
+WRONG_SHARE = 0.25
+"""The part of one thread's time that doubtful jobs may waste on wrong passwords."""
+
 BUSY = "Cannot process request, too many passwords are waiting to be hashed, try again"
 
 
@@ -32,15 +37,16 @@ class Job:
     """A request for one slow hash.
 
     Attributes:
-        is_doubtful: the password is probably wrong. Such jobs run one at a time, after the other
-            jobs of their source, and are dropped first.
+        expected: the stored hash, if a login is checked. Any other result is a wrong password.
+        is_doubtful: returns True if the source's other jobs should run first, and be dropped last.
         is_wanted: returns False if the job should be dropped when its turn comes.
         result: the hash, or None if the job was dropped.
     """
 
     source: str
     input: HashInput
-    is_doubtful: bool = False
+    expected: str = field(default="", repr=False)
+    is_doubtful: Callable[[], bool] = lambda: False
     is_wanted: Callable[[], bool] = lambda: True
     result: asyncio.Future[str | None] = field(default_factory=asyncio.Future, repr=False)
 
@@ -58,14 +64,15 @@ class Hasher:
         self.computed = 0
         self._threads = ThreadPoolExecutor(THREADS, thread_name_prefix="passwords")
         self._queues: OrderedDict[str, list[Job]] = OrderedDict()
-        self._running: set[Job] = set()
+        self._running = 0
+        self._doubtful: Job | None = None  # It is running, or its rest is not over.
 
     def submit(self, job: Job) -> asyncio.Future[str | None]:
         """Queue a job, and return its ``result``. If the queue is full, one job is dropped."""
         self._queues.setdefault(job.source, []).append(job)
         if sum(map(len, self._queues.values())) > QUEUED_MAX:
             longest = max(reversed(self._queues.values()), key=len)
-            doubtful = (queued for queued in reversed(longest) if queued.is_doubtful)
+            doubtful = (queued for queued in reversed(longest) if queued.is_doubtful())
             dropped = next(doubtful, longest[-1])
             self._dequeue(dropped)
             _resolve(dropped, None)
@@ -75,21 +82,22 @@ class Hasher:
     def _start_jobs(self) -> None:
         """Give jobs to the free threads."""
         loop = asyncio.get_running_loop()
-        while len(self._running) < THREADS and (job := self._next_job()):
+        while self._running < THREADS and (job := self._next_job()):
             self._dequeue(job)
             if job.result.cancelled() or not job.is_wanted():
                 _resolve(job, None)
                 continue
-            self._running.add(job)
+            self._running += 1
+            if job.is_doubtful():
+                self._doubtful = job
             work = loop.run_in_executor(self._threads, job.input.compute)
             work.add_done_callback(partial(self._finish, job, loop.time()))
 
     def _next_job(self) -> Job | None:
         """Return the job whose turn it is, and move its source to the back; None if all wait."""
-        takes_doubtful = not any(job.is_doubtful for job in self._running)
         for source, jobs in self._queues.items():
-            job = next((job for job in jobs if not job.is_doubtful), jobs[0])
-            if takes_doubtful or not job.is_doubtful:
+            job = next((job for job in jobs if not job.is_doubtful()), jobs[0])
+            if self._doubtful is None or not job.is_doubtful():
                 self._queues.move_to_end(source)
                 return job
         return None
@@ -103,15 +111,24 @@ class Hasher:
     def _finish(self, job: Job, started: float, work: asyncio.Future[str]) -> None:
         """Deliver a thread's result or error, and start the next jobs."""
         now = work.get_loop().time()
-        self._running.remove(job)
+        self._running -= 1
+        rest = 0.0
         if work.cancelled():
             _resolve(job, None)
         elif (error := work.exception()) is None:
             self.computed += 1
             self.last_seconds = now - started
+            if not hmac.compare_digest(work.result(), job.expected):
+                rest = self.last_seconds / WRONG_SHARE - self.last_seconds
             _resolve(job, work.result())
         elif not job.result.cancelled():
             job.result.set_exception(error)
+        if job is self._doubtful:
+            work.get_loop().call_later(rest, self._end_rest)
+        self._start_jobs()
+
+    def _end_rest(self) -> None:
+        self._doubtful = None
         self._start_jobs()
 
 

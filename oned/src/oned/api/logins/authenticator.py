@@ -38,7 +38,7 @@ from oned.api.logins.credentials import (
 from oned.api.logins.guesses import network_of
 from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account_name
 from oned.api.logins.login_queue import Attempt
-from oned.api.logins.password_checks import PasswordChecks
+from oned.api.logins.password_checks import Origin, PasswordChecks
 from oned.api.logins.tickets import PREFIX, Tickets
 from oned.clock_and_rng import Sources
 from oned.errors import StorageError
@@ -242,14 +242,14 @@ class Authenticator:
         return user is not None and find_token(user, secret) is not None
 
     async def verify_password(
-        self, session: str, reader: Callable[[], Reader], attempt: Attempt
+        self, session: str, reader: Callable[[], Reader], origin: Origin
     ) -> None:
         """Compute the slow hash that ``caller`` needs to check this session, if it needs one.
 
         Raises:
             Failure: too many hashes are waiting.
         """
-        await self._passwords.verify(session, self._hash(session), reader, attempt)
+        await self._passwords.verify(session, self._hash(session), reader, origin)
 
     def known(self, session: str, *, reader: Reader, version: int, address: str) -> Caller | None:
         """Return a session's caller from the cache, or None if there is no valid entry.

@@ -104,11 +104,6 @@ class Attempt:
     def network(self) -> str:
         return network_of(self.address)
 
-    @property
-    def is_doubtful(self) -> bool:
-        """Whether the secret is more likely to be wrong than those of other attempts."""
-        return self.is_like_token or self.is_repeat or self.number > 1
-
 
 @dataclass(slots=True, eq=False)
 class _Waiter:
@@ -186,6 +181,13 @@ class LoginQueue:
             first_sent = first_sent if now - last_sent < PLACE_SECONDS else now
             await self._wait(_Waiter(attempt, first_sent, now, now + patience))
         self._checking[session] += 1
+
+    def is_doubtful(self, attempt: Attempt) -> bool:
+        """Return True if the secret is probably wrong, because its name or address has failed."""
+        if attempt.is_like_token or attempt.is_repeat or attempt.number > 1:
+            return True
+        address = self._addresses.get(attempt.network)
+        return address is not None and address.takes_turns(_now())
 
     def leave(self, attempt: Attempt) -> None:
         """End the check of an attempt that has entered."""

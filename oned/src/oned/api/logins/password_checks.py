@@ -23,7 +23,6 @@ from oned.api.logins.credentials import (
     find_token,
     looks_generated,
 )
-from oned.api.logins.login_queue import Attempt
 from oned.model.accounts import passwords
 from oned.model.accounts.passwords import HashInput
 from oned.model.accounts.users import CORE_DRIVER, NO_EGID, User
@@ -45,6 +44,13 @@ Sharing a job must not let a flood hold all connections.
 
 _JOBS_MAX = 3
 """Jobs for one login. It needs another if its job is dropped, or the stored hash changes."""
+
+
+class Origin(NamedTuple):
+    """What decides when a login's hash is computed: see ``Job``."""
+
+    network: str
+    is_doubtful: Callable[[], bool]
 
 
 class _Right(NamedTuple):
@@ -69,7 +75,7 @@ class PasswordChecks:
         self._running: dict[tuple[bytes, str], asyncio.Future[str | None]] = {}
 
     async def verify(
-        self, session: str, key: bytes, reader: Callable[[], Reader], attempt: Attempt
+        self, session: str, key: bytes, reader: Callable[[], Reader], origin: Origin
     ) -> None:
         """Compute the slow hash that ``accept`` needs for this session, if it needs one.
 
@@ -85,12 +91,12 @@ class PasswordChecks:
                 return
             if number == _JOBS_MAX:
                 raise transient(BUSY)
-            await self._wait_for_hash(user, secret, key, attempt)
+            await self._wait_for_hash(user, secret, key, origin)
 
-    async def _wait_for_hash(self, user: User, secret: str, key: bytes, attempt: Attempt) -> None:
+    async def _wait_for_hash(self, user: User, secret: str, key: bytes, origin: Origin) -> None:
         """Start or join the job that hashes ``secret``, and wait. There may be no result then."""
         shared = self._running.get((key, user.password))
-        job = shared or self._start(user, secret, key, attempt)
+        job = shared or self._start(user, secret, key, origin)
         timeout = _CROWDED_WAIT_SECONDS if shared and self._waiting >= QUEUED_MAX else None
         self._waiting += 1
         try:
@@ -150,7 +156,7 @@ class PasswordChecks:
         )
 
     def _start(
-        self, user: User, secret: str, key: bytes, attempt: Attempt
+        self, user: User, secret: str, key: bytes, origin: Origin
     ) -> asyncio.Future[str | None]:
         """Queue the hash of ``secret``, and return its future.
 
@@ -158,9 +164,10 @@ class PasswordChecks:
         """
         stored = user.password
         job = Job(
-            attempt.network,
+            origin.network,
             HashInput.salted_like(passwords.digest_for(stored, secret), stored),
-            is_doubtful=attempt.is_doubtful,
+            expected=stored,
+            is_doubtful=origin.is_doubtful,
             is_wanted=lambda: self._result(user, secret, key) is None,
         )
         self._running[key, stored] = job.result
