@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 from lab.processes import BenchmarkError
 from lab.zonelab.machines import FLOATING, Namespace
 from oned.cli.server.local_server import LocalServer
 from oned.leader_hooks import netlink
+
+
+def listen_everywhere(settings: Path, address: str = "0.0.0.0") -> None:
+    """Let the API of a local server, in a network namespace of its own, answer at floating IPs."""
+    listen = f'LISTEN_ADDRESS = "{address}"'
+    settings.write_text(re.sub(r"(?m)^LISTEN_ADDRESS\b.*", listen, settings.read_text()))
 
 
 class Cables:
@@ -28,6 +36,7 @@ class Cables:
             f"link set {name} up",
             f"link set to-{name} up",
         )
+        listen_everywhere(server.config.path)
         with server.config.path.open("a") as file:
             for role in ("leader", "follower"):
                 hook = f'COMMAND = "vip", ARGUMENTS = "{role} {name} {FLOATING}/24"'

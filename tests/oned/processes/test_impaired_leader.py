@@ -129,11 +129,11 @@ async def test_a_full_disk_is_named_to_whoever_checks_through_that_server(tmp_pa
         zone.machines["server-0"].suffer(Trouble(full=True))
         await client.call("one.document.allocate", "NAME=d", 7)
 
-        async def refusal():
-            outcome, text = await client.call("one.zone.raftstatus")
-            return outcome != "ok" and text
+        async def is_named():
+            outcome, text = await client.call("one.zone.fitness", 0)
+            return outcome == "ok" and "cannot write its database, which is full" in text
 
-        assert "cannot be read" in (await within(GENEROUS_SECONDS, refusal))[1]
+        await within(GENEROUS_SECONDS, is_named)
 
 
 async def test_a_leader_that_is_chosen_despite_its_impairment_stays_until_released(tmp_path):

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from lab.zonelab.cables import listen_everywhere
 from oned.cli.server import local_zone
 from tests.oned.processes.local_zone import LocalZone
 
@@ -91,6 +92,7 @@ def started(tmp_path_factory):
             ip(f"link set front{n} up")
             ip(f"link set port{n} master switch up")
             shutil.copy(zone.directory / "one_key", zone.path(n, "peers"))
+            listen_everywhere(zone.path(n, "oned.conf"), "::")
             with zone.path(n, "oned.conf").open("a") as file:
                 for role in ("leader", "follower"):
                     words = f"{role} front{n} {FLOATING[0]}/24 front{n} {FLOATING[1]}/64"
