@@ -5,8 +5,11 @@ from dataclasses import replace
 
 import pytest
 
+from oned.api.server import ApiServer
 from oned.config import Config
+from oned.config.settings import ApiTlsSettings
 from oned.fitness.floating_ip import Attempt
+from oned.net import pki, tls
 from oned.server.probes.api_call import ApiCaller, Target, call_at, connect
 from tests.oned.api.conftest import config, database, one, server, sources
 
@@ -20,6 +23,22 @@ async def test_the_api_answers_without_a_login(server):
     expected = Attempt(server.port, has_connected=True)
     assert await call_at(HERE, Target(server.port, is_tls=False)) == expected
     assert await connect(HERE, server.port) == expected
+
+
+async def test_the_api_answers_over_https_whatever_name_its_certificate_has(
+    database, config, tmp_path
+):
+    pki.issue_api(pki.create_authority(tmp_path / "ca"), hosts=["one.example"], directory=tmp_path)
+    files = [tmp_path / name for name in ("tls.crt", "tls.key", "ca.crt")]
+    config = replace(config, api_tls=ApiTlsSettings(*files))
+    certificates = tls.Certificates("api", files, lambda: tls.load_api(*files))
+    secure = ApiServer(database, config, certificates=certificates)
+    await secure.start()
+    try:
+        caller = ApiCaller(replace(config, port=secure.port), lambda: None, lambda: 0)
+        assert await caller.call(HERE) == Attempt(secure.port, has_connected=True)
+    finally:
+        await secure.stop()
 
 
 async def test_a_closed_port_is_named_unless_the_zones_endpoint_answers(server, one, database):
