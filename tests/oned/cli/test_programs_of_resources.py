@@ -240,6 +240,6 @@ async def test_vlans_of_a_group(typed, tmp_path, monkeypatch):
 
 
 async def test_the_progress_of_data_migrations_is_shown(typed, database):
-    assert await typed("onezone", "migrations", 0) == (0, "No data migration is in progress\n", "")
+    assert await typed("onezone", "migrations") == (0, "No data migration is in progress\n", "")
     database.rows("INSERT INTO data_migrations VALUES ('leases', '2', 3, 8)")
     assert await typed("onezone", "migrations", 0) == (0, "leases: 3 of 8 rows\n", "")

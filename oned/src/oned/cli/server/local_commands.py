@@ -111,6 +111,7 @@ def start_all(zone: LocalZone) -> None:
         if zone.founded:
             for name in list(zone.entries):
                 zone.start(name)
+                zone.save()  # A signal may end this command during the waits.
         else:
             _bootstrap(zone)
         _join_all(zone)
@@ -157,6 +158,7 @@ def _join_all(zone: LocalZone) -> None:
     for name in zone.servers:
         zone.register(name)
         zone.start(name)
+        zone.save()
         zone.wait_until_voter(name)
         zone.save()
         echo(f"{name}: voter, server id {zone.entries[name].id}")

@@ -391,11 +391,12 @@ def level(session: Session, zoneid: str, held: bool | None) -> None:
 
 
 @onezone.command("migrations")
-@argument("zoneid")
+@argument("zoneid", required=False)
 @connected
-def migrations(session: Session, zoneid: str) -> None:
-    """Show the progress of the data migrations that follow an upgrade."""
-    unfinished = session.document("one.zone.migrations", session.identify(ZONE, zoneid))
+def migrations(session: Session, zoneid: str | None) -> None:
+    """Show the progress of the data migrations that follow an upgrade or a new key."""
+    zone = session.zone_id() if zoneid is None else session.identify(ZONE, zoneid)
+    unfinished = session.document("one.zone.migrations", zone)
     for job in unfinished:
         echo(f"{job.findtext('NAME')}: {job.findtext('DONE')} of {job.findtext('TOTAL')} rows")
     if not len(unfinished):
