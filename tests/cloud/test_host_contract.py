@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import closing
+from unittest.mock import ANY
 
 import pytest
 
@@ -24,6 +25,7 @@ from tests.cloud.contract_hosts import (
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
 RUNNING = {"outcome": "done", "running": True}
+BOOTED = {**RUNNING, "details": {"machine": ANY, "cpu_mode": ANY}}
 OFF = {"outcome": "done", "running": False}
 
 
@@ -45,7 +47,7 @@ async def test_the_survey_returns_the_record_of_an_order(host: Host, leader: Con
     sealed = f"onezone-vm-record:1:{vm.name}:0:zone:5:{'A' * 3000}"
     record = {"directory": vm.directory, "sealed": sealed, "serial": 0, "is_detached": False}
     await send(leader, vm.prepare(host.image))
-    assert await send(leader, {**vm.boot(), "record": record}) == RUNNING
+    assert await send(leader, {**vm.boot(), "record": record}) == BOOTED
     query = {"query": "survey-vms", "root": DATASTORES, "with_domains": True, "after": ""}
     page = (await leader.ask({**query, "local": [], "shared": [], "skipped": []}))["details"]
     (directory,) = (entry for entry in page["directories"] if entry["subject"] == vm.name)
@@ -60,10 +62,11 @@ async def test_each_order_of_a_life_cycle_acts_once(host: Host, leader: Connecti
     assert await send(leader, vm.prepare(host.image)) == OFF
     boot = vm.boot(context_disk="disk.1", context={"PASSWORD": "s3cret"})
     for boots, order in enumerate([boot, vm.order("reboot"), vm.order("reset")], 1):
-        assert await asyncio.gather(send(leader, order), send(leader, order)) == [RUNNING] * 2
+        results = await asyncio.gather(send(leader, order), send(leader, order))
+        assert results == [BOOTED if order is boot else RUNNING] * 2
         await until(lambda boots=boots: host.boots(vm) == boots)
     assert await send(leader, vm.order("shutdown")) == OFF
-    assert await send(leader, boot) == RUNNING, "its first result"
+    assert await send(leader, boot) == BOOTED, "its first result"
     assert (host.starts(vm), host.boots(vm)) == (1, 3)
     assert events(host, boot) == [("received", 1), ("working", 1), ("finished", 1)]
     assert b"PASSWORD='s3cret'" in host.read(f"{vm.directory}/disk.1")
