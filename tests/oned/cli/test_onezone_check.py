@@ -143,6 +143,25 @@ def test_a_full_database_is_listed_once(zone, run):
     assert names(run(onezone, "check", "-j")) == "database quorum"
 
 
+@pytest.mark.parametrize(
+    ("own", "expected", "advice"),
+    [
+        (impaired(DATABASE, can_write=False), "database quorum", "database writable on server-2."),
+        (FIT, "unreachable quorum", "server-2 runs, but is cut off"),
+    ],
+)
+def test_a_server_that_answers_is_not_called_down(zone, run, own, expected, advice):
+    *others, silent = zone(FIT, FIT, own)
+    fit = [Server(at, f"server-{at}", True, at == 0, State.FIT) for at in range(2)]
+    servers = (*fit, Server(2, "server-2", True, False, State.UNREACHABLE))
+    for front, server in zip(others, fit, strict=True):
+        front.answers["one.zone.fitness"] = overview_xml(Overview(server.name, servers))
+    result = run(onezone, "check", "-j", "--endpoint", silent.endpoint)
+    assert names(result) == expected
+    assert advice in result.out
+    assert "Start it" not in result.out
+
+
 def test_a_zone_of_an_earlier_release_is_not_called_well(zone, run):
     zone(OLD, OLD, OLD)
     result = run(onezone, "check")

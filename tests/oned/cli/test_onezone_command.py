@@ -210,6 +210,16 @@ def test_server_add_warns_of_an_even_number_and_of_servers_in_error(zone, run):
     assert "the zone has 4 servers now" in result.err
 
 
+@pytest.mark.parametrize(
+    ("servers", "failures"), [(2, "no failure"), (4, "only 1 failure"), (6, "only 2 failures")]
+)
+def test_server_add_says_how_many_failures_an_even_number_tolerates(zone, run, servers, failures):
+    zone.answers["one.zone.addserver"] = 0
+    zone.answers["one.zone.info"] = zone_xml("", [zone.endpoint] * servers)
+    result = run(onezone, "server-add", "0", "-n", "server-1", "-r", "http://127.0.0.1:1/RPC2")
+    assert f"tolerates {failures}. Add another one to tolerate {servers // 2}." in result.err
+
+
 @pytest.mark.parametrize("options", [[], ["-n", "x"], ["-r", "http://a:1/RPC2"]])
 def test_server_add_needs_name_and_endpoint(zone, run, options):
     result = run(onezone, "server-add", "0", *options)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import subprocess
 import sys
 import xmlrpc.client
@@ -21,6 +22,7 @@ from tests.oned.processes.waiting import within
 
 SECONDS = float(os.environ.get("FULL_DISK_SECONDS", "15"))
 TEXT = "x" * 300_000
+OF_A_BUSY_MACHINE = {"cpu", "disk_speed", "disks_slow", "flapping"}
 
 pytestmark = [
     pytest.mark.integration,
@@ -145,6 +147,29 @@ async def test_full_disks_stop_writes_and_nothing_else(tmp_path):
             await writes.heal()
             ended.set()
         assert zone.processes() == processes
+
+
+async def test_full_disks_are_listed_once_also_after_a_restart(tmp_path):
+    async def lists_only_the_causes():
+        _, printed = await check(zone, zone.names[0])
+        found = re.findall(r"(?:critical|degraded): .*\[(\w+)\]", printed)
+        return (
+            [it for it in found if it not in OF_A_BUSY_MACHINE] == [*["database"] * 3, "no_quorum"]
+            and "credentials are not protected" in printed
+            and not re.search("Bring back|Start it|again", printed)
+        )
+
+    async with on_small_disks(tmp_path, 3) as zone:
+        writes = Writes(zone)
+        await writes.until_full(*zone.names)
+        await within(30, lists_only_the_causes)
+        for name in zone.names:
+            await zone.kill(name)
+        fill(zone, *zone.names)
+        for name in zone.names:
+            await zone.start(name)
+        await within(30, lists_only_the_causes)
+        await writes.heal()
 
 
 @pytest.mark.parametrize("end", ["stop", "kill"])

@@ -82,7 +82,7 @@ def test_the_operator_knows_the_names_and_the_level_of_the_daemon():
             "AllFit",
             "zone-0 is kept as the leader despite clock, cpu, until 'kubectl onezone release'",
         ),
-        (reports([], [LATE], [LATE]), "False", "ServersImpaired", "No fit server could take over"),
+        (reports([], [CUT_OFF], [CUT_OFF]), "False", "ServersImpaired", "No fit server could take"),
         (reports([], [], [], is_automatic=False), "True", "AllFit", "transfers are turned off"),
         (
             reports([], [], [LATE]) | reports([], [], None, silent=(2,)),
@@ -100,6 +100,13 @@ def test_the_condition_says_who_is_impaired_and_what_to_do(told, status, reason,
     found = status_of(told).condition("AllServersFit")
     assert (found.status, found.reason) == (status, reason)
     assert message in found.message
+
+
+@pytest.mark.parametrize("other", [LATE, CUT_OFF])
+def test_a_degraded_follower_could_take_over(other):
+    found = status_of(reports([], [LATE], [other])).condition("AllServersFit")
+    assert found.reason == "ServersImpaired"
+    assert "could take over" not in found.message
 
 
 def test_the_condition_comes_with_the_first_report_and_outlasts_an_outage():

@@ -57,9 +57,12 @@ class Impairment:
     after_seconds: float = 0.0
     counts_as: str = ""
 
-    def found(self, detail: str) -> Finding:
-        """Return a ``Finding`` of this impairment. ``detail`` is public, so put no secret in it."""
-        return Finding(self.name, int(self.severity), detail[:DETAIL_LENGTH], self.remedy)
+    def found(self, detail: str, *, remedy: str = "") -> Finding:
+        """Return a ``Finding`` of this impairment. ``detail`` is public, so put no secret in it.
+
+        ``remedy`` overrides the declared one.
+        """
+        return Finding(self.name, int(self.severity), detail[:DETAIL_LENGTH], remedy or self.remedy)
 
 
 ADDRESS = Impairment(
@@ -82,7 +85,7 @@ DATABASE = Impairment(
     "database",
     Severity.CRITICAL,
     "Its database cannot be written, or its file was deleted",
-    "Free or repair the disk, and the server recovers by itself. Add a removed server again.",
+    "Free or repair the disk, and the server recovers by itself.",
     counts_as="disk_space",
 )
 
@@ -142,7 +145,8 @@ DISK_SPEED = Impairment(
 DISK_SPACE = Impairment(
     "disk_space",
     Severity.DEGRADED,
-    "The database's disk has less than 10 % and less than 4 GiB free, or almost no inodes",
+    "The database's disk has less than 10 % and less than 4 GiB free, or almost no inodes."
+    " Once the database is full, only that is listed",
     "Free space on this server's disk, or enlarge it.",
 )
 

@@ -36,8 +36,9 @@ def gather(*views: Overview) -> list[Concern]:
     zone = combine(views)
     leader = leader_of(zone)
     concerns: list[Concern] = []
+    running = {view.server for view in views}
     for server in zone.servers:
-        own = [*of_membership(server), *of_fitness(server)]
+        own = [*of_membership(server, runs=server.name in running), *of_fitness(server)]
         concerns += own if leader in (None, server) else map(_of_follower, own)
         concerns += [concern for concern in server.problems if concern.server]
     concerns += [*of_leadership(zone, views), *of_quorum(zone), *_of_zone(zone)]
@@ -73,7 +74,8 @@ def combine(views: Sequence[Overview]) -> Overview:
 
     What a server reports about itself is preferred. A server that is unreachable in the first view,
     but has a view of its own, is running but cut off: it gets its own problems and impairments, and
-    stays marked as unreachable.
+    stays marked as unreachable. One that cannot write its database is only impaired: that is why it
+    is silent, since a server that starts on a full disk calls no peer.
     """
     own = {
         server.name: server
@@ -100,6 +102,8 @@ def combine(views: Sequence[Overview]) -> Overview:
             return replace(
                 server, problems=itself.problems if itself else known.get(server.name, ())
             )
+        if itself and _has(itself, DATABASE.name) and not _can_write(itself):
+            return replace(itself, voter=server.voter, leads=False, hears=None)
         if itself:
             return replace(itself, voter=server.voter, leads=server.leads, state=server.state)
         return server
@@ -113,10 +117,18 @@ def leader_of(zone: Overview) -> Server | None:
     return next((it for it in zone.servers if it.leads and it.state is not State.UNREACHABLE), None)
 
 
-def of_membership(server: Server) -> Iterator[Concern]:
-    """Yield a concern if a server cannot take over because it is unreachable or a learner."""
+def of_membership(server: Server, *, runs: bool = False) -> Iterator[Concern]:
+    """Yield a concern if a server cannot take over because it is unreachable or a learner.
+
+    ``runs`` says that the server has given its own view.
+    """
     name = server.name
-    if server.state is State.UNREACHABLE:
+    if server.state is State.UNREACHABLE and runs:
+        remedy = "Check the route and the firewall on its peer port, and read its log."
+        yield problems.UNREACHABLE.concern(
+            f"{name} runs, but is cut off", server=name, remedy=remedy
+        )
+    elif server.state is State.UNREACHABLE:
         yield problems.UNREACHABLE.concern(f"{name} is down, fenced or cut off", server=name)
     elif not server.voter:
         text = f"{name} is a learner: it cannot vote or lead until it has caught up"
@@ -175,10 +187,14 @@ def of_quorum(zone: Overview) -> Iterator[Concern]:
     absent = [server.name for server in voters if server not in able]
     needed = len(voters) // 2 + 1
     counted = f"{len(able)} of {len(voters)} voters can vote, and a quorum needs {needed}"
-    remedy = f"Bring back {listed(absent)}."
+    missing = [server.name for server in writers if server not in able]
+    unable = [server.name for server in voters if server not in writers]
+    steps = ((unable, "Make the database writable on {}."), (missing, "Bring back {}."))
+    remedy = " ".join(step.format(listed(names)) for names, step in steps if names)
     # Raft deposes a leader that no majority answers, so a leader disproves missing reports.
     if absent and len(writers if leader else able) < needed:
-        remedy += " If they are lost, see docs/how-to/recover-from-a-disaster.md."
+        if missing:
+            remedy += " If they are lost, see docs/how-to/recover-from-a-disaster.md."
         yield problems.NO_QUORUM.concern(f"The zone refuses changes: {counted}", remedy=remedy)
         return
     if leader is None:

@@ -392,6 +392,15 @@ class Node:
         """The database's health: ``ok``, or a word such as ``full``. See ``ServerStatus``."""
         return self._status.database
 
+    def has_current_tables(self) -> bool:
+        """Return True if this server's tables can be read, and show the zone's problems.
+
+        A full database is readable, but falls behind while another server leads.
+        """
+        if self.database == "full":
+            return self.settings.solo or outlook.leader_of(self.overview()) is None
+        return self.database == "ok"
+
     def propose(
         self, change: Change, *, term: Term, configuration: Configuration | None = None
     ) -> asyncio.Future[None]:

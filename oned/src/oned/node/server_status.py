@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from oned.errors import DatabaseFailed, DatabaseFull, ForeignDatabase, StorageError
+from oned.errors import DatabaseFailed, DatabaseFull, ForeignDatabase, StorageError, Superseded
 from oned.fitness import stalls
 from oned.raft.timing import NOT_YET
 
@@ -78,6 +78,19 @@ class ServerStatus:
                 return "foreign"
             case _:
                 return "damaged"
+
+    @property
+    def remedy(self) -> str:
+        """What to do about ``trouble``, as whole sentences."""
+        match self.trouble:
+            case DatabaseFull():
+                return "Free space on its disk, or enlarge it, and the server recovers by itself."
+            case DatabaseFailed():
+                return "Repair its disk, and the server recovers by itself."
+            case Superseded():
+                return "The zone was rebuilt without it. Add it again with 'onezone server-add'."
+            case _:
+                return "It sets that database aside, and gets a copy. If this lasts, read its log."
 
     @property
     def is_stuck(self) -> bool:

@@ -352,8 +352,8 @@ def _build_problem_displays(
         return status() | node.roles.elections.report(time.monotonic())
 
     def is_readable() -> bool:
-        """Return True if the database works and contains a zone."""
-        return node.database == "ok" and node.core.initialised
+        """Return True if the database contains a zone, and shows its current state."""
+        return node.has_current_tables() and node.core.initialised
 
     shared = api.changes.services
     index = ProblemIndex(api.changes, feed)

@@ -47,7 +47,10 @@ def build_answer(path: str, last: Mapping[str, Any]) -> tuple[bool, Mapping[str,
     if path == "/livez":
         return True, {"live": True}
     if path == "/status" and last:
-        finding = DATABASE.found("is blocked: its file system is frozen, or does not answer")
+        finding = DATABASE.found(
+            "is blocked: its file system is frozen, or does not answer",
+            remedy="Thaw or repair the file system, and the server recovers by itself.",
+        )
         listed = [asdict(concern_of(finding, last["name"])), *last["problems"]]
         changed = {"database": "stuck", "serving": False, "staleness_seconds": None}
         return True, {**last, **changed, "problems": listed}

@@ -1,5 +1,7 @@
 """What a restored zone refuses until a silent host is compared, fenced or given up."""
 
+import asyncio
+
 import pytest
 
 from oned.model import comparison
@@ -181,6 +183,26 @@ def test_the_clean_up_of_a_former_host_waits_if_the_vm_is_back_there(zone, is_ba
     assert zone.held() == {"release@a"}
     zone.compare()
     assert bool(zone.held()) == is_back
+
+
+async def test_a_difference_is_no_longer_listed_as_soon_as_it_ends(zone, monkeypatch):
+    monkeypatch.setattr(restore, "PAUSE_SECONDS", 60.0)
+    monkeypatch.setattr(restore, "_GLANCES", 6000)
+    backup = zone.back_up()
+    vm = zone.deploy()
+    zone.lose_database(backup)
+    zone.compare()
+    ended, version = asyncio.Event(), 0
+    probe = restore.Restore(lambda: zone.known, lambda: version, ended.set)
+    async with asyncio.TaskGroup() as tasks, asyncio.timeout(10):
+        running = tasks.create_task(probe.run())
+        await asyncio.sleep(0)
+        assert [finding.name for finding in probe.judge({})] == ["restore_differs"]
+        zone.call("zone.reclaim", 0, vm, False, "")
+        version += 1
+        await ended.wait()
+        running.cancel()
+    assert not list(probe.judge({}))
 
 
 def test_the_zone_says_what_it_waits_for(zone):

@@ -298,7 +298,8 @@ class FitnessWatch:
         with peers.
         """
         if self._status.trouble is not None:
-            yield DATABASE.found(f"cannot write its database, which is {self._status.database}")
+            detail = f"cannot write its database, which is {self._status.database}"
+            yield DATABASE.found(detail, remedy=self._status.remedy)
         yield from self.clock.findings()
         voters = [
             member.name for member in self._replica.core.configuration.members if member.voter

@@ -8,6 +8,7 @@ from oned.api.server import ApiServer
 from oned.config import Config, Environment
 from oned.fitness.probe import Probe
 from oned.leader_hooks.runner import HookRunner
+from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
 from oned.node import Node
 from oned.server.probes import machine, production
@@ -47,12 +48,16 @@ def build(
         """Return True if this server's database works."""
         return node.database == "ok"
 
+    def current() -> Reader | None:
+        """Return the tables, even without a zone, or None unless they are current."""
+        return node.reader if node.has_current_tables() else None
+
     def has_peers() -> bool:
         return not config.federation.solo and len(node.core.configuration.members) > 1
 
     def tables() -> Reader | None:
         """Return the zone's tables, or None while this server has none that it can read."""
-        return node.reader if node.core.initialised and is_readable() else None
+        return node.reader if node.core.initialised and node.has_current_tables() else None
 
     step = production.step(config, environment)
     scripts = environment.var / "remotes" / "hooks"
@@ -64,6 +69,7 @@ def build(
     disk = machine.Disk(
         node.store.path,
         is_readable,
+        is_full=lambda: node.database == "full",
         has_peers=has_peers,
         last_index=lambda: node.core.log.last_index,
     )
@@ -81,11 +87,9 @@ def build(
         Settings(config),
         Scheme(environment.server_name, config, api.changes),
         cleartext,
-        Backups(
-            environment.server_name, environment.var, lambda: node.reader if is_readable() else None
-        ),
+        Backups(environment.server_name, environment.var, current),
         VmRecords(api.changes.services.observed),
-        Restore(lambda: node.reader if is_readable() else None),
+        Restore(current, lambda: node.table_version(attributes.ROWS.name), node.fitness.assess_now),
         Sealing(config.path, step),
         Credentials(tables, step),
         production.Production(config, environment, tables),

@@ -10,7 +10,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 
 from oned.fitness import pace
@@ -91,6 +90,7 @@ class Disk(pace.DiskProbe):
 
     Args:
         is_working: whether the database has noticed no fault itself, which an idle one cannot.
+        is_full: whether the database has run out of space, which is a finding of its own.
         has_peers: whether other servers compare their disks with this one.
         last_index: returns the log's last index. While it is constant and there are no peers, most
             syncs are skipped.
@@ -101,6 +101,7 @@ class Disk(pace.DiskProbe):
         database: Path,
         is_working: Callable[[], bool] = lambda: True,
         *,
+        is_full: Callable[[], bool] = lambda: False,
         has_peers: Callable[[], bool] = lambda: True,
         last_index: Callable[[], int] = lambda: 0,
     ) -> None:
@@ -111,6 +112,7 @@ class Disk(pace.DiskProbe):
         self._inode: int | None = -1
         self._shortage = ""
         self._is_working = is_working
+        self._is_full = is_full
         self._failures = 0
         self._error = ""
         self._has_peers = has_peers
@@ -127,13 +129,13 @@ class Disk(pace.DiskProbe):
         self._alone_until = 0.0 if self._has_peers() else self._now() + _OVERDUE_SECONDS
         yield from super().judge(peers)
         if self._is_deleted:
-            finding = DATABASE.found(
-                f"has lost its database: {self._database} was deleted or replaced"
-            )
-            yield replace(finding, remedy=_DELETED)
+            detail = f"has lost its database: {self._database} was deleted or replaced"
+            yield DATABASE.found(detail, remedy=_DELETED)
         elif self.is_failing() and self._is_working():
             yield DATABASE.found(f"cannot write to {self._directory}: {self._error}")
-        if self._shortage:
+            if self._error == os.strerror(errno.ENOSPC):
+                return
+        if self._shortage and not self._is_full():
             yield DISK_SPACE.found(f"has a nearly full disk: {self._shortage} in {self._directory}")
 
     def is_failing(self) -> bool:

@@ -19,22 +19,52 @@ from oned.resources.zone.restores import differences
 
 PAUSE_SECONDS = 2.0
 
+_GLANCES = 20
+"""How often in each pause the probe looks for a change, while it has findings."""
+
 
 class Restore(Probe[None]):
-    """Reports a restore's problems. ``reader`` returns None while the database is unreadable."""
+    """Reports a restore's problems.
+
+    Args:
+        reader: returns None while the database is unreadable.
+        version: returns a number that changes with the rows of the comparison.
+        on_end: called when a problem has ended, so that it is not listed after a reclaim.
+    """
 
     name = "restore"
 
-    def __init__(self, reader: Callable[[], Reader | None]) -> None:
+    def __init__(
+        self,
+        reader: Callable[[], Reader | None],
+        version: Callable[[], int] = lambda: 0,
+        on_end: Callable[[], None] = lambda: None,
+    ) -> None:
         self._reader = reader
+        self._version = version
+        self._on_end = on_end
         self._findings: list[Finding] = []
 
     async def run(self) -> None:
-        """Recompute the findings from the database every ``PAUSE_SECONDS``, until cancelled."""
+        """Recompute the findings from the database after each pause, until cancelled."""
         while True:
             if (reader := self._reader()) is not None:
+                before = {finding.name for finding in self._findings}
                 self._findings = list(find(reader))
+                if before - {finding.name for finding in self._findings}:
+                    self._on_end()
+            await self._pause()
+
+    async def _pause(self) -> None:
+        """Wait for ``PAUSE_SECONDS``. While there are findings, a change ends the wait."""
+        if not self._findings:
             await asyncio.sleep(until_tick(PAUSE_SECONDS))
+            return
+        version = self._version()
+        for _ in range(_GLANCES):
+            await asyncio.sleep(PAUSE_SECONDS / _GLANCES)
+            if self._version() != version:
+                return
 
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
         """Yield the findings that ``run`` last computed."""

@@ -67,11 +67,7 @@ def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
     lines = [line for name, fitness in servers.items() for line in _lines(zone, name, fitness)]
     impaired = [name for name, fitness in servers.items() if fitness.impairing]
     successors = {voter.name for voter in diagnosis.voters} - {leader.name} if leader else set()
-    if (
-        leader
-        and successors
-        and all(servers[name].state in {"impaired", "unreachable"} for name in successors)
-    ):
+    if leader and successors and not any(_could_serve(servers[name]) for name in successors):
         lines.append(f"No fit server could take over from {leader.name}.")
     if leader and successors and leader.fitness and not leader.fitness.is_automatic:
         lines.append("Automatic transfers are turned off (spec.raft.autoTransfer).")
@@ -88,6 +84,12 @@ def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
     names = {impairment.name for fitness in servers.values() for impairment in fitness.impairments}
     reason = "SettingsDiffer" if "settings" in names else "AllFit"
     return Verdict("True", reason, "\n".join(["Every server is fit to lead.", *lines]))
+
+
+def _could_serve(fitness: Fitness) -> bool:
+    """Return True if a server is reachable, and has no critical impairment."""
+    is_critical = any(impairment.severity == "critical" for impairment in fitness.impairments)
+    return fitness.state != "unreachable" and not is_critical
 
 
 def _lines(zone: OneZone, name: str, fitness: Fitness) -> list[str]:

@@ -119,7 +119,7 @@ def _zone_id(session: Session) -> int:
         if error.kind is FailureKind.TRANSIENT and error.code == Code.INTERNAL:
             raise CommandError(
                 f"{error}\nTo check the zone, name another server with --endpoint. A server that"
-                f" cannot read its database is impaired [{DATABASE.name}]. {DATABASE.remedy}"
+                f" cannot read its database is impaired [{DATABASE.name}]. Its log has the remedy."
             ) from None
         if error.code != Code.AUTHORIZATION:
             raise

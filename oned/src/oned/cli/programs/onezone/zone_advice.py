@@ -27,7 +27,10 @@ def after_adding(servers: Sequence[etree._Element], name: str) -> Iterator[str]:
             " more servers; /var/log/one/oned.log there says what is wrong."
         )
     if servers and len(servers) % 2 == 0:
+        tolerated = len(servers) // 2 - 1
+        failures = {0: "no failure", 1: "only 1 failure"}.get(tolerated)
         yield (
-            f"Warning: the zone has {len(servers)} servers now. An even number tolerates no more"
-            f" failures than {len(servers) - 1}: add another one."
+            f"Warning: the zone has {len(servers)} servers now, and tolerates"
+            f" {failures or f'only {tolerated} failures'}. Add another one to tolerate"
+            f" {tolerated + 1}."
         )
