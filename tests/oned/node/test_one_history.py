@@ -162,6 +162,9 @@ async def test_servers_that_a_rebuild_left_out_serve_nothing_until_they_are_adde
         await until(lambda: any(node.core.leadership for node in left_out))
         await zone.start("server-0", seed=True)
         await until(lambda: all(node.database == "foreign" for node in left_out))
+        for node in left_out:
+            await until(lambda node=node: "onezone server-add" in str(node.report()["problems"]))
+            assert "Free or repair" not in str(node.report()["problems"])
         assert not any(node.status().serving for node in left_out)
         for node in left_out:
             await until(lambda node=node: refuses_to_read(node))
