@@ -47,7 +47,7 @@ def test_a_standby_and_a_restore_need_the_key(tmp_path):
             "onedb", "archive-list", "--verify", "--recovery-key", key
         )
         preview = ("onedb", "restore", tmp_path / "zone.bck", "--dry-run", "--recovery-key", key)
-        assert "Warning" not in primary.run(*preview), "the key opens the later entries too"
+        assert "Warning" not in primary.run(*preview, "-f"), "the key opens the later entries too"
         primary.run(*restore, "--force", "--index", index, "--recovery-key", key)
         primary.up()
         assert list(primary.documents().values()) == ["early"]

@@ -78,12 +78,14 @@ class Site:
         found = self.on_hosts(lambda: list(files.walk("/var")))
         return {path: file.synced for path, file in found if path.endswith(f"/journal/{ROSTER}")}
 
-    def lose_and_restore(self):
+    def lose_and_restore(self, one_key=""):
         self.server.stop()
         shutil.rmtree(self.server.home)
         self.server.install()
         key = self.folder / "key"
         self.server.run("onedb", "restore", self.folder / "zone.bck", "--recovery-key", key)
+        if one_key:
+            (self.server.home / "var/.one/one_key").write_text(one_key)
         self.server.serve()
 
     def reclaim(self):
@@ -148,3 +150,22 @@ def test_without_a_roster_the_record_revives_the_vm(site):
     site.reclaim()
     assert site.state("vm", 0) == DONE
     assert_both_return(site)
+
+
+def test_the_zone_looks_again_when_it_gets_its_key(site):
+    key = site.server.home / "var/.one/one_key"
+    site.call("vm.deploy", site.call("vm.allocate", VM, True), 0, False, -1, "")
+    settle(lambda: site.state("vm", 2) != RUNNING)
+    old, new = key.read_text(), "5" * 64
+    (site.folder / "old").write_text(old)
+    key.write_text(new)
+    site.server.run("onezone", "adopt-key", "--old", site.folder / "old")
+    time.sleep(5)  # for the VMs' records
+    site.server.run("onedb", "backup", "--force", site.folder / "zone.bck")
+    site.lose_and_restore(one_key=old)
+    with pytest.raises(BenchmarkError, match="lacks the zone's one_key") as refusal:
+        site.reclaim()
+    assert "--dismiss" not in str(refusal.value)
+    time.sleep(36)  # The pause between surveys grows to 40 seconds.
+    key.write_text(new)
+    settle(lambda: "<VM>" in site.call("zone.differences", 0), seconds=20)

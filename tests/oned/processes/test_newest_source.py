@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from contextlib import ExitStack
 
@@ -15,6 +16,7 @@ from oned.cli.toolkit import outages
 from oned.storage.archive.files import Archive
 from tests.oned.processes.backups import allocate, database, documents, managed, until
 from tests.oned.processes.local_zone import LocalZone
+from tests.oned.processes.machines import run
 from tests.oned.processes.sites import Site
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
@@ -81,6 +83,34 @@ def test_a_sealed_backup_makes_a_first_server_from_the_archive_unless_forced(
     output = archived.run("onedb", *restore, *["--force"] * force)
     assert ("is newer" in output, output.count("Next,")) == (force, 1)
     assert documents_after_a_write(archived) == (["new"] if force else ["later", "new"])
+
+
+def test_a_dry_run_predicts_the_restore(archived, tmp_path):
+    backup, empty = tmp_path / "backups/zone.bck", tmp_path / "empty"
+    archived.run("onedb", "backup", backup)
+    write_and_archive(archived, "later")
+    restore = ("restore", backup, "--recovery-key", tmp_path / "key")
+    until(lambda: "later" in documents(archived, archived.listed()[0]), "it is applied")
+    on_a_server = ("onedb", *restore, "--keep-servers")
+    output = archived.run(*on_a_server, "--dry-run", ONE_BACKUPS=str(backup.parent))
+    assert "without --force, the restore would fail: " in output
+    assert output.count("\nbackup ") == 1
+    assert "With --force, " in output
+    archived.run(*on_a_server, code=255)
+    in_use = archived.run(*on_a_server, "--force", code=255)
+    assert ("the server first" in in_use, "as root" in in_use) == (True, os.geteuid() != 0)
+    archived.down()
+
+    empty.mkdir()
+    variables = {"ONED_VAR": str(empty / "var"), "ONE_AUTH": str(empty / "var/.one/one_auth")}
+    environment = {"PATH": os.environ["PATH"], "HOME": str(empty), **variables}
+    environment |= {"ONED_SERVER_NAME": FIRST, "ONED_SERVER_ENDPOINT": "http://127.0.0.1:1/RPC2"}
+    command = ("onedb", *restore, "--first-server", "-c", empty / "etc/oned.conf")
+    predicted = run(*command, "--dry-run", environment=environment)
+    assert not any(empty.iterdir())
+    real = run(*command, environment=environment)
+    for pattern in ("The source is the archive .*", r"restored up to entry \d+"):
+        assert re.search(pattern, predicted)[0] == re.search(pattern, real)[0]
 
 
 def test_a_survivor_takes_what_the_archive_has(archived, tmp_path):

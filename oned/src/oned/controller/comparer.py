@@ -32,6 +32,7 @@ from oned.controller.tasks import Tasks
 from oned.model import comparison
 from oned.model.access.callers import SERVER
 from oned.model.calls.call import Call
+from oned.model.common import sealing
 from oned.model.comparison import Source, Standing, Status
 from oned.model.tables.entry import Reader
 from oned.model.tables.orders import SSH, Target
@@ -57,6 +58,9 @@ REFRESH_SECONDS = (5.0, 120.0)
 
 WAIT_SECONDS = 20.0
 """The longest that a client's call, or the start of a rebooted host's guests, waits."""
+
+KEY_SECONDS = 1.0
+"""How often a pause between those surveys is checked for a change of ``one_key``."""
 
 POLL_SECONDS = 0.2
 PAGES_MAX = 4096
@@ -355,18 +359,31 @@ class Comparer:
     async def _watch_differences(self) -> None:
         """Survey the differing VMs again with backoff and update their results, until none differs.
 
-        A guest may stop or be removed, and a record may become readable.
+        A guest may stop or be removed, and a record may become readable. A change of ``one_key``
+        ends the pause, and the hosts' rosters are then read again too.
         """
+        key = self._key()
         for turn, seconds in enumerate(Backoff(*REFRESH_SECONDS)):
             if not differences.ids(self._reader):
                 return
-            await asyncio.sleep(seconds)
+            while seconds > 0 and self._key() == key:
+                await asyncio.sleep(min(seconds, KEY_SECONDS))
+                seconds -= KEY_SECONDS  # noqa: PLW2901
+            former, key = key, self._key()
             await self._index()
             for name, oids in self._listed.items():
                 if source := sources.COMPARED.get(self._reader, comparison.host_key(name)):
                     with suppress(Unreachable):
-                        await self._refresh(source, self._choose_host(source, turn), oids)
+                        host = self._choose_host(source, turn)
+                        if key != former and not source.is_shared:
+                            await self._read_roster(host)
+                        await self._refresh(source, host, oids)
             await self._conclude()
+
+    def _key(self) -> object:
+        """Return a value that changes when the server loads a key, or the zone adopts one."""
+        cipher = self._changes.services.vault.cipher()
+        return cipher and cipher.keys, sealing.KeyRows.read(self._reader)
 
     async def _refresh(self, source: Source, host: str, oids: list[int]) -> None:
         """Survey a source again, and update the results of the VMs ``oids`` if it was fully

@@ -31,6 +31,11 @@ def key_files(config: Config, environment: Environment) -> tuple[Path, Path]:
     return environment.key_file, config.peer.directory / environment.key_file.name
 
 
+def backups_key_file(key_file: Path) -> Path:
+    """Return where a restore keeps a backup's ``one_key`` that differs from ``key_file``."""
+    return key_file.with_name(f"{key_file.name}.of-backup")
+
+
 def warnings(reader: Reader, config: Config, environment: Environment) -> Iterator[str]:
     """Yield the settings that contradict the database, but let a server do most of its work."""
     yield from key_warnings(reader, config, environment)
@@ -61,6 +66,13 @@ def key_warnings(reader: Reader, config: Config, environment: Environment) -> It
     if sealing.is_zones_key(reader, Vault(present).cipher() if present else None):
         return
     problem = f"{present[0]} is not the zone's key" if present else "one_key is missing"
+    if present and (kept := backups_key_file(present[0])).exists():
+        if sealing.is_zones_key(reader, Vault([kept]).read()):
+            yield (
+                f"{problem} yet, so encrypted attributes cannot be used or set. Once the zone has a"
+                f" leader, run 'onezone adopt-key --old {kept}'"
+            )
+            return
     if environment.pod_name:
         zone = environment.pod_name.rpartition("-")[0]
         remedy = (

@@ -176,6 +176,16 @@ def test_an_unreadable_record_is_a_difference_until_it_can_be_read(zone):
     assert (zone.kinds(), vm.lock, vm.template.get("ERROR")) == ({}, own_lock, "")
 
 
+def test_an_owner_is_told_why_the_vm_is_locked(zone):
+    zone.call("vm.chown", zone.deploy("", LOCAL), ALICE.uid, -1)
+    backup = zone.back_up()
+    zone.do(*ATTACH)
+    zone.lose_database(backup)
+    zone.compare()
+    with pytest.raises(Failure, match=r"Not authorized to perform MANAGE VM \[0\]: .* a restore"):
+        zone.call("vm.action", "poweroff", 0, caller=ALICE)
+
+
 def test_a_host_that_differs_from_the_newest_record_counts(zone):
     zone.deploy("", LOCAL)
     zone.lose_database(zone.back_up())

@@ -236,7 +236,8 @@ def test_a_restore_keeps_what_it_replaces_and_a_failed_one_changes_nothing(
     (first.home / IDENTITY[-1]).unlink()
     zone_key = (first.var / ".one/one_key").read_bytes()
     (first.var / ".one/one_key").write_text("0" * 64)
-    assert "one_key.of-backup" in first.succeeds(*restore, key, file)
+    output = first.succeeds(*restore, key, file)
+    assert ("one_key.of-backup" in output, "Copy .one/one_key" in output) == (True, False)
     assert (first.var / ".one/one_key.of-backup").read_bytes() == zone_key
     assert (first.home / IDENTITY[-1]).exists()
     assert "resize" in (first.etc / "oned.conf").read_text()

@@ -111,6 +111,9 @@ _LOCK_RIGHTS = {
 LOCK_LEVELS = {1: 1, 2: 2, 3: 3, 4: 1}
 """Levels a call may ask for, and what they are stored as: 4 (all) is 1 (use)."""
 
+BY_RESTORE = -2
+"""The REQ_ID of a lock that a restore of the zone has set."""
+
 
 @dataclass(frozen=True, slots=True)
 class Lock:

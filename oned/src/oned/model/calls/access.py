@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from oned.model.access.acl import IN_CLUSTERS, ObjectType
 from oned.model.access.callers import Caller
-from oned.model.access.permissions import Permissions, Right
+from oned.model.access.permissions import BY_RESTORE, Permissions, Right
 from oned.model.access.rules import Rules
 from oned.model.accounts import delegation
 from oned.model.calls import subjects, wording
@@ -23,6 +23,7 @@ from oned.model.pools.objects import MODELS, Header, Kind, PoolObject
 from oned.model.tables.entry import Reader, Value
 
 _IDS_IN_STATEMENT_MAX = 20_000
+_HELD = "locked since a restore of the zone, until an administrator runs 'onezone reclaim'"
 _NEEDED = {ObjectType[it] for it in ("NET", "SECGROUP", "IMAGE", "DATASTORE", "VMGROUP")}
 """The types that a template or VM refers to. The caller may never have seen such an ID."""
 _VERBS = {
@@ -96,6 +97,8 @@ def refusal(caller: Caller, check: AccessCheck, rules: Rules, *, is_removal: boo
     if check.blocked:
         if caller.is_admin:
             return f"{check.type.name} is locked. [{check.oid}]"
+        if _is_held(check) and _permitted(caller, check, rules):
+            return f"Not authorized to perform {check}: it is {_HELD}"
     elif caller.is_admin:
         return ""
     elif _permitted(caller, check, rules):
@@ -134,12 +137,18 @@ def _reason(caller: Caller, check: AccessCheck, rules: Rules) -> str:
     if not (caller.is_admin or _permitted(caller, check, rules)):
         return forbidden
     if check.blocked:
-        return "It is locked. Unlock it first"
+        return f"It is {_HELD}" if _is_held(check) else "It is locked. Unlock it first"
     if check.read_only:
         return ""
     return (
         f"{forbidden}: {delegation.refusal(caller, check.right, check.type, check.target, rules)}"
     )
+
+
+def _is_held(check: AccessCheck) -> bool:
+    """Return True if a restore of the zone has locked the checked object."""
+    lock = check.target.lock if check.target else None
+    return lock is not None and lock.request == BY_RESTORE
 
 
 def _word(check: AccessCheck) -> str:

@@ -23,6 +23,7 @@ from oned.errors import JoinError, OnedError, StorageError
 from oned.net import pki
 from oned.net.endpoint import is_own, located
 from oned.net.pki.files import PRIVATE
+from oned.server import stored_settings
 from oned.server.installation.network import observe_interfaces
 from oned.server.installation.settings import with_own_interfaces
 from oned.server.sealing import adapting, deposits, layout
@@ -186,7 +187,7 @@ def add_missing_files(manifest: Manifest, machine: Layout, changes: Replacements
         elif content_of(path) == file.content:
             continue
         elif name == layout.ZONE_KEY:
-            former = path.with_name(f"{path.name}.of-backup")
+            former = stored_settings.backups_key_file(path)
             changes.put(former, File(file.content), machine.owner())
             yield f"one_key was replaced after the backup: run 'onezone adopt-key --old {former}'."
         else:

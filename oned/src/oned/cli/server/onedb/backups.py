@@ -33,6 +33,7 @@ from oned.cli.server.onedb.group import (
     force_option,
     onedb,
     recovery_key_option,
+    scratch_in,
     scratch_option,
 )
 from oned.cli.settings import default_path
@@ -41,7 +42,6 @@ from oned.errors import OnedError, StorageError
 from oned.server import restoring
 from oned.storage import backup, locations
 from oned.storage.export import Export
-from oned.storage.scratch import scratch_directory
 from oned.storage.sealed import envelope
 from oned.storage.sealed.keys import Keyring
 from oned.storage.snapshot import Header, read_header
@@ -131,7 +131,7 @@ def write_backup(  # noqa: PLR0917 - an option each
             raise click.UsageError("--require-deposit needs --server, and excludes --plain")
         if require_current and database:
             raise click.UsageError("--require-current asks a server, so it excludes --sqlite")
-        with ends_in_order(), scratch_directory(scratch) as directory:
+        with ends_in_order(), scratch_in(scratch) as directory:
             path = Path(directory) / f"zone{locations.SUFFIX}"
             if server is None:
                 source = str(database_path(database, config_path))
@@ -281,7 +281,7 @@ def _report(path: Path | None, content: dict[str, Any]) -> None:
 @scratch_option
 def verify_backup(location: str, scratch: Path, *, start: bool, recovery_key: Path | None) -> None:
     """Verify a backup by restoring it into a temporary database."""
-    with ends_in_order(), scratch_directory(scratch) as directory:
+    with ends_in_order(), scratch_in(scratch) as directory:
         keyring = Keyring.of(default_path(), recovery_key)
         source, manifest = sources.fetch(location, None, Path(directory), keyring)
         result = examine(source.snapshot, Path(directory)) if start else restoring.rehearse(source)

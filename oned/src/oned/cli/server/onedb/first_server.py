@@ -28,7 +28,7 @@ from oned.server import forced_bootstrap, identity
 from oned.server.enrolment import lost_authority, renewal
 from oned.server.enrolment.zone import Zone
 from oned.server.sealing import credentials, deposits, installing
-from oned.server.sealing.layout import Layout
+from oned.server.sealing.layout import VARIABLES, Layout
 from oned.server.sealing.replacements import Replacements, content_of
 from oned.storage.inspection import frozen
 from oned.storage.sealed import keys
@@ -93,22 +93,40 @@ class FirstServer:
             OnedError: the installation fails.
         """
         self.author = manifest.server
-        current = None
-        with suppress(OnedError):  # An empty machine has no settings.
-            current = self.machine()
-        environ = dict(os.environ)
-        install = installing.replace_files
-        if current and installing.is_server_of(current, manifest):
-            environ["ONED_SERVER_NAME"] = current.environment.server_name
-            install = install if replace_files else installing.add_missing_files
-        if install is installing.add_missing_files:
-            machine = self.machine()
-        else:
-            machine = installing.adapt(manifest, self._config_path, environ, self._notes)
+        machine, environ, keeps_own = self._plan(manifest, replace_files=replace_files)
+        install = installing.add_missing_files if keeps_own else installing.replace_files
         self._notes += install(manifest, machine, self._changes)
         self._notes += _misplaced_credentials(machine, self._changes)
         os.environ.update(environ)
         adopt_server_variables(self._config_path)
+
+    def foresee(self, manifest: Manifest, *, replace_files: bool) -> Layout:
+        """Return the settings that ``install`` would leave, and load their oned.env as it does.
+
+        No file is written.
+        """
+        machine, environ, keeps_own = self._plan(manifest, replace_files=replace_files)
+        if not keeps_own and (file := manifest.files.get(VARIABLES)):
+            variables = environment_file.parse(file.content.decode(errors="replace"))[0]
+            os.environ.update(environment_file.merged(variables, environ))
+        return machine
+
+    def _plan(
+        self, manifest: Manifest, *, replace_files: bool
+    ) -> tuple[Layout, dict[str, str], bool]:
+        """Return the settings and variables for an installation, and whether own files stay.
+
+        If they do not, ``manifest`` is adapted to this machine in place.
+        """
+        current = None
+        with suppress(OnedError):  # An empty machine has no settings.
+            current = self.machine()
+        environ = dict(os.environ)
+        if current and installing.is_server_of(current, manifest):
+            environ["ONED_SERVER_NAME"] = current.environment.server_name
+            if not replace_files:
+                return current, environ, True
+        return installing.adapt(manifest, self._config_path, environ, self._notes), environ, False
 
     def keep_recovery_key(self, keyring: Keyring) -> None:
         """Write the recovery key into the keyring's folder on this machine.

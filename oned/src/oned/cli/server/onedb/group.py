@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 import tempfile
-from collections.abc import Callable
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from importlib import import_module
 from pathlib import Path
@@ -20,7 +21,7 @@ from oned.cli.server.mysql import refuse_dump
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
 from oned.config import Config, Environment
-from oned.errors import ConfigError
+from oned.errors import ConfigError, DatabaseFull
 
 if TYPE_CHECKING:
     from oned.storage.sealed import backups
@@ -101,6 +102,25 @@ scratch_option = click.option(
     metavar="DIR",
     help="Directory for temporary copies",
 )
+
+
+@contextmanager
+def scratch_in(parent: Path) -> Iterator[str]:
+    """Yield a temporary directory in ``parent``, that of ``--scratch``.
+
+    An error about a full disk gets a hint at that option.
+    """
+    from oned.storage.scratch import scratch_directory  # noqa: PLC0415 (--help needs no storage)
+
+    try:
+        with scratch_directory(parent) as directory:
+            yield directory
+    except (DatabaseFull, OSError) as error:
+        if isinstance(error, OSError) and error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+        raise DatabaseFull(
+            f"{error}. Temporary copies go to {parent}: if that is full, give --scratch DIR"
+        ) from error
 
 
 def fetch_backup(location: str, directory: str) -> Path:

@@ -11,7 +11,7 @@ import os
 import sys
 from collections.abc import Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import mkdtemp
 
@@ -48,6 +48,8 @@ from oned.storage.archive.targets import Target
 from oned.storage.sealed.backups import Manifest
 from oned.storage.sealed.keys import KeyMissing, Keyring
 
+_UNCHANGED = "Nothing was changed: "
+
 
 @dataclass(frozen=True, slots=True)
 class Options:
@@ -66,6 +68,7 @@ class Options:
     inactive: bool = False
     standby: bool = False
     replace_files: bool = False
+    dry_run: bool = False
 
     @property
     def is_exact(self) -> bool:
@@ -133,6 +136,23 @@ def bring_back(options: Options) -> None:
     echo(f"{'The server leads' if is_service else 'Start the server'}. {next_step(place)}")
 
 
+def preview(options: Options) -> None:
+    """Print what ``bring_back`` would do with a location, and change nothing.
+
+    A refusal that ``--force`` overrules is only a warning, and the forced restore is tried instead.
+    """
+    with ends_in_order(), scratch_beside(options.place()) as directory:
+        _Rebuild(options, Path(directory), Replacements()).preview()
+
+
+def report_preview(outcome: Outcome, place: Path, *, needs_force: bool) -> None:
+    """Print the result of a dry run."""
+    for line in describe(outcome):
+        echo(line)
+    condition = "With --force, " if needs_force else ""
+    echo(f"{condition}{place} would be restored up to entry {outcome.index}.")
+
+
 def _stop(options: Options, undo: ExitStack) -> bool:
     """Stop the packaged service, and return True; return False if this command does not manage it.
 
@@ -163,7 +183,7 @@ def _require_zones_key(keyring: Keyring) -> None:
     if keyring.given:
         keys = keyring.recovery_key("the CA").sealing_keys()
         if keyring.seals() and keyring.sealing_key() not in keys:
-            raise StorageError(f"Nothing was changed: {keyring.given} is another recovery key")
+            raise StorageError(f"{_UNCHANGED}{keyring.given} is another recovery key")
 
 
 class _Rebuild:
@@ -191,6 +211,45 @@ class _Rebuild:
             self._install()  # A sealed backup's oned.conf and oned.env lead to the archive.
         config = settings_if_any(options.config_path)[0]
         found = sources.survey(named, options.place(), config, self._scratch, options.keyring)
+        return self._select(named, found)
+
+    def preview(self) -> None:
+        """List the sources, restore the one to take into a temporary file, and print the result."""
+        options = self._options
+        named = self._open_location()
+        assert named is not None
+        place = options.place()
+        config, environment = settings_if_any(options.config_path)
+        if self._manifest and not place.exists():
+            machine = self.server.foresee(self._manifest, replace_files=options.replace_files)
+            config, place = machine.config, machine.environment.var / "one.db"
+        found = sources.survey(named, place, config, self._scratch, options.keyring)
+
+        def rehearse(chosen: Candidate) -> Outcome:
+            if (source := self._source_of(chosen)) is None:
+                return Outcome(index=chosen.position[1])
+            return restoring.rehearse(
+                source,
+                config=config,
+                former=place,
+                environment=None if self._manifest else environment,
+                rollback=options.rollback,
+            )
+
+        outcome = None
+        try:
+            if (chosen := self._select(named, found)[0]) != named:
+                outcome = rehearse(chosen)
+        except (click.ClickException, OnedError) as error:
+            self._options = replace(options, force=True)
+            self._select(named, found)
+            reason = str(error).removeprefix(_UNCHANGED)
+            echo(f"Warning: without --force, the restore would fail: {reason}", err=True)
+        report_preview(outcome or rehearse(named), place, needs_force=self._options != options)
+
+    def _select(self, named: Candidate | None, found: Sequence[Candidate]) -> list[Candidate]:
+        """Choose among the ``found`` sources, and print the choice. See ``choose``."""
+        options = self._options
         ranked = sources.newest_first(found)
         known = [source for source in found if source.history]
         if not known or (not named and known[0].kind is Kind.ARCHIVE and known != ranked):
@@ -198,7 +257,7 @@ class _Rebuild:
         chosen = named if named and options.is_exact else ranked[0]
         if named and chosen.kind is Kind.DATABASE and chosen != named:
             raise click.ClickException(
-                f"Nothing was changed: {chosen} is the newest source. To rebuild the zone from it,"
+                f"{_UNCHANGED}{chosen} is the newest source. To rebuild the zone from it,"
                 f" give no location. To go back to {named}, -f puts it aside."
             )
         assert chosen.history is not None
@@ -241,7 +300,10 @@ class _Rebuild:
             return own
         source = self._fetch(options.location, options.target)
         if options.replace_files and not self._manifest:
-            raise click.UsageError("--replace-files needs a sealed backup, and no --sqlite")
+            mistake = "--replace-files needs a sealed backup, and no --sqlite"
+            if not options.dry_run:
+                raise click.UsageError(mistake)
+            echo(f"Warning: {mistake}", err=True)
         named = sources.of_fetched(options.location, source)
         self._fetched[named] = source
         return named
@@ -286,9 +348,7 @@ class _Rebuild:
             echo(str(server))
         if objection := survivors.objection(servers, chosen.position):
             if not self._options.force:
-                raise click.ClickException(
-                    f"Nothing was changed: {objection}. --force overrules this."
-                )
+                raise click.ClickException(f"{_UNCHANGED}{objection}. --force overrules this.")
             echo(f"Warning: {objection}.", err=True)
 
     def _announce(self, chosen: Candidate, newest: Candidate) -> None:
@@ -312,9 +372,10 @@ class _Rebuild:
     def carry_out(self, choices: Sequence[Candidate]) -> Outcome:
         """Rebuild the zone from the first of ``choices`` that needs no missing key."""
         if _is_in_use(self._options.place()):
+            remedy = "Run this as root, or stop" if os.geteuid() else "Stop"
             raise StorageError(
-                f"Nothing was changed: {self._options.place()} is in use, or cannot be written."
-                " Run this as root, or stop the server first"
+                f"{_UNCHANGED}{self._options.place()} is in use, or cannot be written."
+                f" {remedy} the server first"
             )
         *preferred, last = choices
         for source in preferred:
@@ -324,13 +385,17 @@ class _Rebuild:
                 echo(f"Warning: {source} is left out: {error}", err=True)
         return self._rebuild_from(last)
 
+    def _source_of(self, chosen: Candidate) -> restoring.Source | None:
+        """Return the backup or archive ``chosen``, fetched if need be; None for the database."""
+        if chosen.kind is Kind.DATABASE or chosen in self._fetched:
+            return self._fetched.get(chosen)
+        end = Target(history=str(chosen.history)) if chosen.kind is Kind.ARCHIVE else None
+        return self._fetch(chosen.location, end)
+
     def _rebuild_from(self, chosen: Candidate) -> Outcome:
         """Install the zone's files, and make the database from ``chosen``."""
         options = self._options
-        source = self._fetched.get(chosen)
-        if source is None and chosen.kind is not Kind.DATABASE:
-            end = Target(history=str(chosen.history)) if chosen.kind is Kind.ARCHIVE else None
-            source = self._fetch(chosen.location, end)
+        source = self._source_of(chosen)
         self._install()
         if options.standby and options.keyring.given:
             self.server.keep_recovery_key(options.keyring)

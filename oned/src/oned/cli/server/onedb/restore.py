@@ -24,7 +24,7 @@ from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
-from oned.cli.server.onedb import sources
+from oned.cli.server.onedb import recover, sources
 from oned.cli.server.onedb.archive import describe, target_options
 from oned.cli.server.onedb.first_server import next_step
 from oned.cli.server.onedb.group import (
@@ -181,7 +181,7 @@ def _report(path: Path, warnings: list[str], outcome: restoring.Outcome) -> None
 )
 @target_options
 @click.option(
-    "--dry-run", is_flag=True, help="List the sources, and restore LOCATION into a temporary file"
+    "--dry-run", is_flag=True, help="Choose the source, and restore it into a temporary file"
 )
 @recovery_key_option
 @click.option(
@@ -231,6 +231,7 @@ def restore_backup(
         targets.parse(time=time, index=index, latest=latest, history=history),
         database,
         Rollback.REQUIRED if roll_back_accounts else Rollback.NO,
+        dry_run=dry_run,
         **flags,
     )
     is_sealed = bool(options.keyring.given) and not (database or options.target)
@@ -241,13 +242,22 @@ def restore_backup(
     if location is None or (rebuilds and not dry_run):
         bring_back(options)
         return
+    if rebuilds or (dry_run and options.target and not database):
+        recover.preview(options)
+        return
     place = options.place()
     with ends_in_order(), scratch_beside(place) as directory:
         source, manifest = sources.fetch(location, options.target, Path(directory), options.keyring)
         config, environment = settings_if_any(config_path)
         if dry_run:
             named = sources.of_fetched(location, source)
-            sources.survey(named, place, config, Path(directory), options.keyring)
+            found = sources.survey(named, place, config, Path(directory), options.keyring)
+            if (newest := sources.newest_first(found)[0]) != named and not options.is_exact:
+                echo(
+                    f"Warning: {newest} is the newest source, so --first-server and --keep-servers"
+                    f" take {location} only with --force.",
+                    err=True,
+                )
             outcome = restoring.rehearse(
                 source,
                 config=config,
@@ -255,12 +265,13 @@ def restore_backup(
                 environment=None if manifest else environment,
                 rollback=options.rollback,
             )
-        else:
-            outcome = _copy(source, place, config, environment, force=options.force)
+            recover.report_preview(outcome, place, needs_force=place.exists() and not options.force)
+            return
+        outcome = _copy(source, place, config, environment, force=options.force)
     for line in describe(outcome):
         echo(line)
-    echo(f"{place} {'would be ' if dry_run else ''}restored up to entry {outcome.index}.")
-    if options.target is None and not dry_run:
+    echo(f"{place} restored up to entry {outcome.index}.")
+    if options.target is None:
         assert outcome.header is not None
         # Read again, because the restored database may know this server's name.
         echo(_what_next(outcome.header, outcome.zone_id, *settings_if_any(config_path)))

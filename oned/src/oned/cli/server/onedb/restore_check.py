@@ -22,14 +22,13 @@ from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.onedb import sources
 from oned.cli.server.onedb.archive import target_options
-from oned.cli.server.onedb.group import onedb, recovery_key_option, scratch_option
+from oned.cli.server.onedb.group import onedb, recovery_key_option, scratch_in, scratch_option
 from oned.cli.settings import default_path
 from oned.cli.terminal import echo
 from oned.errors import StorageError
 from oned.leader_hooks.kubernetes import SERVICE_ACCOUNT
 from oned.server import restoring
 from oned.storage.archive import targets
-from oned.storage.scratch import scratch_directory
 from oned.storage.sealed.backups import Manifest
 from oned.storage.sealed.keys import Keyring
 
@@ -57,7 +56,7 @@ def check_restore(
 ) -> None:
     """Verify that a backup, or a point in an archive, can be restored. It needs no oned.conf."""
     keyring = Keyring.of(default_path(), recovery_key)
-    with ends_in_order(), scratch_directory(scratch) as directory:
+    with ends_in_order(), scratch_in(scratch) as directory:
         source, manifest = sources.fetch(location, targets.parse(**point), Path(directory), keyring)
         index = restoring.rehearse(source).index
     if to_secret is not None:

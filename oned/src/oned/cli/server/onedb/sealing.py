@@ -14,7 +14,13 @@ import msgspec
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
-from oned.cli.server.onedb.group import onedb, open_backup, recovery_key_option, scratch_option
+from oned.cli.server.onedb.group import (
+    onedb,
+    open_backup,
+    recovery_key_option,
+    scratch_in,
+    scratch_option,
+)
 from oned.cli.settings import default_path, settings
 from oned.cli.terminal import echo
 from oned.errors import StorageError
@@ -23,7 +29,6 @@ from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout
 from oned.server.sealing.replacements import Replacements
 from oned.storage import locations
-from oned.storage.scratch import scratch_directory
 from oned.storage.sealed.backups import File
 from oned.storage.sealed.keys import Keyring, RecoveryKey
 
@@ -106,7 +111,7 @@ def unseal(location: str, folder: Path, recovery_key: Path | None, scratch: Path
     """Verify a sealed backup, and unpack it: the plain zone.bck, and the zone's files."""
     if folder.exists() and any(folder.iterdir()):
         raise StorageError(f"{folder} is not empty")
-    with ends_in_order(), scratch_directory(scratch) as directory, Replacements() as changes:
+    with ends_in_order(), scratch_in(scratch) as directory, Replacements() as changes:
         plain, manifest = open_backup(location, directory, Keyring.of(default_path(), recovery_key))
         if manifest is None:
             raise StorageError(f"{location} is not a sealed backup")

@@ -192,11 +192,22 @@ def survey(
     The named source, or else the database, comes first, and so decides which zone is meant.
     """
     copies = [*of_nightly_backups(database.parent, scratch, keyring), *of_archive(config)]
+    copies = [copy for copy in copies if not (named and _is_same(copy, named))]
     # Read last, so that no copy is ahead of a running server.
     found = list(dict.fromkeys(filter(None, (named, *of_database(database), *copies))))
     for line in _listing(found):
         echo(line)
     return found
+
+
+def _is_same(one: Candidate, other: Candidate) -> bool:
+    """Return True if both are the same data in the same place, however its location is spelled."""
+    if (one.kind, one.history, one.position) != (other.kind, other.history, other.position):
+        return False
+    first, second = locations.place(one.location), locations.place(other.location)
+    if isinstance(first, locations.Directory) and isinstance(second, locations.Directory):
+        return first.path.resolve() == second.path.resolve()
+    return first == second
 
 
 def _listing(candidates: Sequence[Candidate]) -> Iterator[str]:

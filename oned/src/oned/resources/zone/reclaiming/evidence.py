@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from oned.model import comparison
 from oned.model.calls.call import Call
+from oned.model.common import sealing
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
@@ -47,6 +48,7 @@ def choose_record(call: Call, difference: Difference, *, is_forced: bool) -> VmR
         if difference.running_on:
             raise blocked(f"end its guest with 'onevm terminate {oid}', or {_dismissal(oid)}")
         if not difference.is_terminated:
+            _check_key(call, difference)
             _check_compared(call, difference, None)
         return None
     if difference.kind is Kind.MISSING:
@@ -54,6 +56,8 @@ def choose_record(call: Call, difference: Difference, *, is_forced: bool) -> VmR
             "bring back the hosts and datastores that are not compared. If it is lost with them:"
             f" onevm unlock {oid}; onevm recover --delete-db {oid}"
         )
+    if record is None and _is_unreadable(difference):
+        _check_key(call, difference)
     if record is None and stored and difference.kind is Kind.MOVED:
         record = _follow_guest(call, stored, difference) or _follow_files(call, stored, difference)
     if record is None or (stored and record.subject != subject_of(stored)):
@@ -71,6 +75,16 @@ def choose_record(call: Call, difference: Difference, *, is_forced: bool) -> VmR
         )
     _check_compared(call, difference, record)
     return record
+
+
+def _check_key(call: Call, difference: Difference) -> None:
+    """Raise ``Blocked`` if the leader lacks the key that opens records and the lists of hosts."""
+    if not (sealing.is_zones_key(call.reader, None) or sealing.find_key(call)):
+        advice = (
+            "the leader lacks the zone's one_key. 'oned check' there says how to get it. The zone"
+            " then reads the records again within seconds"
+        )
+        raise Blocked(difference.vm, Obstacle(advice))
 
 
 def _check_compared(call: Call, difference: Difference, record: VmRecord | None) -> None:
@@ -145,14 +159,23 @@ def _follow_files(call: Call, vm: Vm, difference: Difference) -> VmRecord | None
     return replace(record, body=version.vm.body())
 
 
+def _is_unreadable(difference: Difference) -> bool:
+    """Return True if a source has a record of the VM that could not be opened."""
+    return any(sighting.unreadable for sighting in difference.sightings)
+
+
 def _without_record(difference: Difference, *, is_managed: bool) -> str:
     """Return the advice for an administrator about a VM that has no usable record.
 
     ``is_managed`` says whether the VM exists in the database.
     """
     text = "no record describes it as it is."
-    if any(sighting.unreadable for sighting in difference.sightings):
-        text += " If one_key was replaced after the restored point, give the servers that key too."
+    if _is_unreadable(difference):
+        text += (
+            " If one_key was replaced after the restored point, give the servers that key too"
+            " ('onezone adopt-key'). After a change of the key, repeat this command in a few"
+            " seconds. Go on only if no key opens the record."
+        )
     if is_managed:
         return f"{text} Check it on its hosts, and then {_dismissal(difference.vm)}"
     return (

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from oned.model import comparison
 from oned.model.access.callers import ONEADMIN
-from oned.model.access.permissions import Lock
+from oned.model.access.permissions import BY_RESTORE, Lock
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import attributes
@@ -22,9 +22,6 @@ from oned.resources.vms.model import Vm
 
 RESTORED = "RESTORED"
 """The row that a restored zone has, with its last VM ID at that time."""
-
-_BY_RESTORE = -2
-"""The REQ_ID of a lock that a restore has set."""
 
 _USE = 1
 _MANAGE = 2
@@ -57,7 +54,7 @@ def release_orders(draft: Draft, vm: Vm) -> None:
 
 def is_locked(vm: Vm) -> bool:
     """Whether a restore has locked the VM."""
-    return vm.lock is not None and vm.lock.request == _BY_RESTORE
+    return vm.lock is not None and vm.lock.request == BY_RESTORE
 
 
 def keep_from_scheduler(draft: Draft, vm: Vm) -> None:
@@ -71,7 +68,7 @@ def hold_vm(draft: Draft, vm: Vm) -> None:
 
     Unlike a user's lock, it also stops the zone's automatic actions on the VM.
     """
-    vm.lock = Lock(_USE, ONEADMIN, draft.call.now, _BY_RESTORE)
+    vm.lock = Lock(_USE, ONEADMIN, draft.call.now, BY_RESTORE)
 
 
 def hold_image(draft: Draft, image: Image) -> None:
