@@ -199,6 +199,8 @@ async def test_update_keeps_servers_and_an_endpoint(one):
     await one("zone.update", 0, 'A="1" SERVER=[NAME="evil"]', 0)
     assert "evil" not in [it.NAME for it in (await one("zone.info", 0)).SERVER_POOL.SERVER]
     await one("zone.update", 0, 'A="1" SERVER=[ID=0]', 0)
+    assert (await one("zone.info", 0)).TEMPLATE["ENDPOINT"] == "http://localhost:2633/RPC2"
+    await one("zone.update", 0, 'A="1" ENDPOINT=""', 0)
     zone = await one("zone.info", 0)
     assert dict(zone.TEMPLATE) == {"A": "1", "ENDPOINT": "-"}
     assert len(zone.SERVER_POOL.SERVER) == 1

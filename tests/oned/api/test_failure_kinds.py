@@ -179,7 +179,8 @@ async def test_a_password_that_changes_while_a_follower_catches_up_is_refused(
     assert await stated(url, read) == ("refused", None)
 
 
-async def test_a_throttled_login_is_transient(url):
+async def test_a_login_that_cannot_wait_its_turn_is_transient(url, monkeypatch):
+    monkeypatch.setattr("oned.api.steps.authenticate.PATIENCE_SECONDS", 0.0)
     wrong = call("one.system.version", session="oneadmin:guess-%d").replace
     kinds = [(await stated(url, wrong(b"%d", b"%d" % it)))[0] for it in range(20)]
     assert (kinds[0], "transient" in kinds) == ("refused", True)

@@ -32,7 +32,7 @@ async def test_a_bug_that_all_servers_hit_is_listed_and_the_zone_goes_on(tmp_pat
 async def test_a_bug_in_the_recovery_stops_the_server(tmp_path, monkeypatch):
     async with running_zone(tmp_path, servers=1) as zone:
         leader = await zone.leader()
-        monkeypatch.setattr(leader.store, "reopen", bug)
+        monkeypatch.setattr(leader.store, "resume", bug)
         leader.store.trouble(DatabaseFull("no space left"))
         await until(leader.failed.done)
         assert isinstance(leader.failed.exception(), ZeroDivisionError)
