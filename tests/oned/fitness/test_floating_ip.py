@@ -253,7 +253,7 @@ def test_a_stale_neighbour_cache_moves_no_leader_but_a_new_firewall_does():
     zone.run(30)
     assert (zone.leaders, zone.ever_impaired) == ("a", set())
     zone.walled = "a"
-    zone.run(12)
+    zone.run(16)
     assert (zone.leaders, zone.impaired) == ("ab", "a")
 
 

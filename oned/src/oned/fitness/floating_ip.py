@@ -41,6 +41,9 @@ REMEMBER_SECONDS = 600.0
 CALL_SECONDS = 3.0
 """Between calls through the floating IP, while they succeed."""
 
+REFUSAL_SECONDS = 5.9
+"""How long calls must fail. By then, the peers have reported a port that is blocked altogether."""
+
 FAILED_CALLS = 3
 """This many calls in a row must fail."""
 
@@ -213,6 +216,7 @@ class AddressWatch:
         listens: see ``View``.
         refusal: why the API does not answer at the address, if this server leads; else empty.
         is_spare: the API answers at another floating IP, so this one may be for other services.
+        is_port_blocked: this server has the impairment ``api_port``, which explains failed calls.
     """
 
     def __init__(self, server: str, ip: str, interface: str) -> None:
@@ -234,7 +238,7 @@ class AddressWatch:
         self.is_missing = False
         self.listens: bool | None = None
         self.refusal = ""
-        self.is_spare = False
+        self.is_spare = self.is_port_blocked = False
         self._callee = ""
         self._attempt: Attempt | None = None
         self._failed_calls = 0
@@ -426,7 +430,7 @@ class AddressWatch:
         A firewall may treat the leader's own connections differently from others, so a follower
         that connects, or a majority that cannot, overrules it.
         """
-        if (attempt := self._attempt) is None:
+        if (attempt := self._attempt) is None or self.is_port_blocked:
             return ""
         peers = self._peers
         is_open = any(view.connects == self._server for view in peers.values())
@@ -437,7 +441,7 @@ class AddressWatch:
             cause = f"{listed(refused)} cannot connect"
         else:
             return ""
-        if not has_lasted("refusing", FOLLOWER_SECONDS):
+        if not has_lasted("refusing", REFUSAL_SECONDS):
             return ""
         self.refusal = f"the floating IP {self._ip}, port {attempt.port}: {cause}"
         if self.is_spare:
@@ -483,6 +487,9 @@ class FloatingIpProbe(Probe[dict[str, View]]):
 
     Args:
         interfaces: the configured interface of each floating IP.
+
+    Attributes:
+        is_port_blocked: returns True while this server has the impairment ``api_port``.
     """
 
     name = "floating_ip"
@@ -497,6 +504,7 @@ class FloatingIpProbe(Probe[dict[str, View]]):
     ) -> None:
         self._roles = roles
         self._now = now
+        self.is_port_blocked: Callable[[], bool] = lambda: False
         self.watches = {ip: AddressWatch(server, ip, name) for ip, name in interfaces.items()}
 
     def record(self, ip: str, observed: Round) -> None:
@@ -517,6 +525,7 @@ class FloatingIpProbe(Probe[dict[str, View]]):
         for ip, watch in self.watches.items():
             views = {name: facts[ip] for name, facts in peers.items() if ip in facts}
             watch.is_spare = any(self._serves(other, peers) for other in self.watches.keys() - {ip})
+            watch.is_port_blocked = self.is_port_blocked()
             verdicts.append(watch.judge(self._now(), views, self._roles()))
         if any(verdicts):
             yield ADDRESS.found("; ".join(filter(None, verdicts)))

@@ -6,6 +6,7 @@ from typing import Any
 
 from oned.api.server import ApiServer
 from oned.config import Config, Environment
+from oned.fitness.impairments import API_PORT
 from oned.fitness.probe import Probe
 from oned.leader_hooks.runner import HookRunner
 from oned.model.tables import attributes
@@ -66,6 +67,7 @@ def build(
     name = environment.server_name
     caller = ApiCaller(config, tables, lambda: api.changes.services.zone_id)
     network = Network(name, hooks, lambda: roles_of(node, name), caller)
+    network.is_port_blocked = lambda: node.fitness.has(API_PORT.name)
     disk = machine.Disk(
         node.store.path,
         is_readable,
