@@ -131,7 +131,8 @@ def test_leadership_moves_to_the_server_that_listens_on_the_floating_ip():
         wait_until(lambda: zone.holders() == ["server-2"], "held", 90)
         wait_until(lambda: zone.check_fails_with("[no_successor]"), "reported")
         assert zone.check_fails_with("which its LISTEN_ADDRESS excludes")
-        assert not zone.check_fails_with("[floating_ip]")
+        # The former leader's report is up to a second old.
+        wait_until(lambda: not zone.check_fails_with("[floating_ip]"), "withdrawn", 5)
 
 
 def test_a_leader_whose_api_is_closed_to_other_machines_hands_over():
