@@ -1,4 +1,4 @@
-"""A damaged database that was put aside is listed for a week."""
+"""A damaged database that was renamed is listed for a week."""
 
 import time
 

@@ -248,7 +248,7 @@ GENERATED: Mapping[ObjectType, tuple[str, ...]] = {
         *("FROM_APP", "FROM_APP_NAME", "FROM_APP_MD5"),
     ),
 }
-"""What the zone writes into a template once, and cannot work out again. It is kept whoever updates.
+"""Values that the zone writes into a template once, and cannot recompute. Every update keeps them.
 
 Values that the zone refreshes, such as a host's ARCH or FENCE_STATE, need no entry.
 """

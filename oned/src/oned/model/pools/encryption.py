@@ -62,7 +62,7 @@ class AttributeCipher:
         return base64.b64encode(encryptor.update(padded) + encryptor.finalize()).decode()
 
     def renewed_in(self, text: str) -> str:
-        """Return ``text`` with each value in it that a former key has encrypted encrypted anew.
+        """Return ``text`` with the values under a former key re-encrypted with the current one.
 
         This includes values in a document that ``text`` holds in base64, such as a hook's argument.
         """

@@ -17,7 +17,7 @@ LISTED_SECONDS = 7 * 86400
 
 
 def newest_damaged(database: Path, now: float) -> Path | None:
-    """Return the file of the last damaged database, if it was put aside in the last seven days."""
+    """Return the file of the last damaged database, if it was renamed in the last seven days."""
     prefix = f"{database.name}.damaged-"
     copies = {
         int(second): copy
@@ -29,7 +29,7 @@ def newest_damaged(database: Path, now: float) -> Path | None:
 
 
 class Damage(Probe[None]):
-    """Looks for the files that a recovery has put aside, so the problem outlasts a restart."""
+    """Looks for the files that a recovery has renamed, so the problem outlasts a restart."""
 
     name = "damage"
 

@@ -1,7 +1,7 @@
 """Encrypts the stored secrets again, so that a replaced ``one_key`` opens none of them.
 
 A data migration for each table replaces the encrypted attributes in its rows. Writing a row also
-encrypts a protected zone's credentials anew. Each zone of a federation has its own key, and so
+re-encrypts a protected zone's credentials. Each zone of a federation has its own key, and so
 rewrites its own copies of the shared rows.
 
 The migrations also run once at the upgrade that brings them. Earlier releases left values under
