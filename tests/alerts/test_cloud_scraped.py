@@ -59,7 +59,7 @@ def zone(tmp_path_factory, token):
 
 @pytest.fixture(scope="module")
 def prometheus(zone, token, tmp_path_factory):
-    page = (ROOT / "docs/how-to/monitor.md").read_text()
+    page = (ROOT / "docs/how-to/monitor-vms.md").read_text()
     (job,) = yaml.safe_load(
         re.search(r"```yaml\n(- job_name: oned-cloud.*?)```", page, re.DOTALL)[1]
     )

@@ -14,7 +14,10 @@ metric `oned_problem` and a OneZone's status show the same list: see
 also without a leader. Servers that are cut off from each other differ in what they know.
 
 A problem that concerns a *failover* makes `onezone check` exit with 1; the others do so only with
-`--all`. A *notice* may be intended, and counts only with `--strict`.
+`--all`. A *notice* may be intended, and counts only with `--strict`. Notices raise no alert.
+
+With `--json`, each `FINDING` has the problem's `NAME`, and `FAILOVER`. `PROBLEMS` counts all
+problems, and `FAILOVER_PROBLEMS` those that concern a failover.
 
 ## The verdict
 
@@ -40,8 +43,9 @@ _SECTIONS = {
 _LACKS = """
 ## What a zone may lack
 
-The one notice `not_production` lists these, and names
-[the step that adds them](../how-to/monitor.md#a-zone-that-is-not-ready-for-production). With
+The one notice `not_production` lists these, and names the step that adds them all. That step starts
+to purge old records, and its protection of credentials cannot be undone. A standby gets protected
+credentials from its primary. With
 `plain_http`, it also replaces the impairment `cleartext`, and concerns a failover while a server
 has that. Each keeps its series in `oned_problem`, and is in `lacks` of `/status`.
 
