@@ -45,7 +45,7 @@ SECTIONS = {
             "",
             "File with the [recovery key](sealed-backups.md), like `--recovery-key`.",
         ),
-        ("AWS_*", "", "[Access to S3](../how-to/back-up-a-zone.md#backups-in-s3)."),
+        ("AWS_*", "", "[Access to S3](zone-backups.md#backups-in-s3)."),
         (
             "ONED_REBUILD",
             "",
