@@ -7,7 +7,17 @@ from importlib import import_module
 
 from tools import commands
 
-GENERATORS = ("moved_modules", "tables", "onedb", "crds", "allowed", "docs", "runbooks", "parts")
+GENERATORS = (
+    "moved_modules",
+    "tables",
+    "plugin",
+    "onedb",
+    "crds",
+    "allowed",
+    "docs",
+    "runbooks",
+    "parts",
+)
 """In order of dependence. Each is imported only after the earlier ones have written their files."""
 
 

@@ -344,11 +344,9 @@ def test_set_writes_the_endpoint_file_or_prints_a_line(zone, run, tmp_path):
 @pytest.mark.parametrize(
     ("arguments", "first_line"),
     [
-        (["server-add"], "Command server-add requires one parameter to run"),
-        (["server-del"], "Command server-del requires 2 parameters to run."),
-        (["server-del", "0"], "Command server-del requires 2 parameters to run."),
-        (["rename", "0"], "Command rename requires 2 parameters to run."),
-        (["update"], "Command update requires one parameter to run"),
+        (["server-del"], "Command server-del requires one parameter to run"),
+        (["rename"], "Command rename requires one parameter to run"),
+        (["delete"], "Command delete requires one parameter to run"),
         (["list", "x"], "Wrong number of arguments"),
         (["show", "0", "1"], "Wrong number of arguments"),
     ],
@@ -366,7 +364,7 @@ def test_usage_of_a_command(run):
     lines = run(onezone, "server-add", "--help").out.splitlines()
     assert lines[:3] == [
         "## USAGE",
-        "server-add <zoneid>",
+        "server-add [<zoneid>]",
         "        Add an OpenNebula server to this zone.",
     ]
     assert "     -n, --name server_name      Zone server name" in lines
@@ -376,7 +374,7 @@ def test_usage_of_a_command(run):
 def test_usage_of_the_program(run):
     lines = run(onezone, "--help").out.splitlines()
     assert lines[:3] == ["## SYNOPSIS", "", "onezone <command> [<args>] [<options>]"]
-    at = lines.index("* server-del <zoneid> <serverid>")
+    at = lines.index("* server-del [<zoneid>] <serverid>")
     assert lines[at + 1] == "        Delete an OpenNebula server from this zone."
 
 

@@ -30,6 +30,7 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import ImpairmentName
 from onezone_operator.plugin import completion, direct, gather
+from onezone_operator.plugin.confirmation import confirm_option
 from onezone_operator.plugin.copies import restored_zone
 from onezone_operator.plugin.edits import edit, retried
 from onezone_operator.plugin.follow import EXIT_FAILED, create, follow, preview_first
@@ -182,7 +183,7 @@ def replace(
     "--server",
     help="Server to rebuild from (default: the one with the most recent log).",
 )
-@click.option("--confirm", is_flag=True, help="Carry it out. Default: dry run.")
+@confirm_option("Carry it out. Default: dry run.")
 @_task_options
 def recover(
     zone: str, *, server: str | None, confirm: bool, wait: bool, seconds: float, output: str,
@@ -249,7 +250,7 @@ def backup(
     "--server",
     help="Server to restore the backup on first (default: the first server).",
 )
-@click.option("--confirm", is_flag=True, help="Carry it out. Default: dry run.")
+@confirm_option("Carry it out. Default: dry run.")
 @click.option(
     "--as",
     "new_name",

@@ -9,7 +9,6 @@ database as it is, and unlock the VM).
 from __future__ import annotations
 
 import asyncio
-import sys
 import time
 import xml.etree.ElementTree as ET
 from collections.abc import Iterable
@@ -21,6 +20,7 @@ from onezone_operator.errors import Forbidden, OperatorError, ZoneRefused
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.zone_objects import Parameter
 from onezone_operator.plugin import completion, direct, gather
+from onezone_operator.plugin.confirmation import agrees, confirm_option
 from onezone_operator.plugin.session import Seconds, login_from, login_options, run
 from onezone_operator.plugin.view import Facts
 from onezone_operator.zone.objects import parse_document
@@ -32,7 +32,7 @@ _ID_MAX = 2**31 - 1
 @click.command()
 @click.argument("zone", shell_complete=completion.zones)
 @click.option("--vm", metavar="ID", type=click.IntRange(0, _ID_MAX), help="Only this VM.")
-@click.option("--confirm", is_flag=True, help="Do not ask.")
+@confirm_option("Confirm without being asked.")
 @click.option(
     "--give-up",
     metavar="HOST",
@@ -157,7 +157,7 @@ async def _give_up(leader: _Leader, names: tuple[str, ...], *, confirm: bool) ->
 
 def _is_confirmed(*, confirm: bool) -> bool:
     """Return True with --confirm, or if the user agrees on a terminal. Else print a hint."""
-    if confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True)):
+    if confirm or agrees():
         return True
     click.echo("This was a preview. To carry it out, add --confirm.")
     return False

@@ -8,17 +8,15 @@ from __future__ import annotations
 
 import os
 import socket
-import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
-import click
-
 from oned import textfiles
 from oned.agent.trust import client_context
+from oned.cli.confirmation import agrees
 from oned.cli.server import draining, protecting, units
 from oned.cli.settings import settings as load_settings
 from oned.cli.terminal import echo
@@ -74,7 +72,7 @@ def harden(config_path: Path, *, https_only: bool, confirm: bool) -> None:
         echo("This will:")
         for step in steps:
             echo(f"  - {step.text}")
-        if not (confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True))):
+        if not (confirm or agrees()):
             echo("Nothing was changed. To do this, add --confirm.")
             return
     for step in steps:

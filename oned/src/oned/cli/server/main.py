@@ -11,6 +11,7 @@ import click
 
 from oned.cli import startup
 from oned.cli.command import exit_code, run, version_text
+from oned.cli.confirmation import confirm_option
 from oned.cli.server import rotating
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
@@ -365,7 +366,7 @@ def invite(
 @oned.command()
 @config_option
 @click.option("--https-only", is_flag=True, help="Also turn plain HTTP off")
-@click.option("--confirm", is_flag=True, help="Make the changes without asking")
+@confirm_option()
 def harden(config_path: Path, *, https_only: bool, confirm: bool) -> None:
     """Give a running zone the protections that "oned bootstrap" gives a new one.
 

@@ -26,13 +26,14 @@ import click
 from oned.cli.command import ResourceCommand, ResourceGroup, argument
 from oned.cli.declare import scheduling, vm_methods
 from oned.cli.declare.parameters import Flag, Placeholder, Scalar, TemplateFile
-from oned.cli.declare.program import Command, Edit, On, Program
+from oned.cli.declare.program import DELETE, Command, Edit, On, Program
 from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs, layouts
 from oned.cli.toolkit.connection import connected
-from oned.cli.toolkit.resource import Resource, document_options, edited
+from oned.cli.toolkit.resource import ZONE, Resource, document_options, edited
 from oned.cli.toolkit.tables import ListOptions, Table, list_options
 from oned.cli.toolkit.wait_options import waitable
+from oned.cli.toolkit.zone_argument import always, zone_argument
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -204,6 +205,8 @@ def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
 
     is_needed = program.own is None
     takes = argument("identity", metavar=f"{program.noun}id", required=is_needed)
+    if resource == ZONE:
+        takes = zone_argument("identity", is_harmless=always)
     also = "" if is_needed else ", or your own"
     flags = [_DECRYPT, *program.info_parameters]
     flags += [section.flag for section in program.sections if section.flag]
@@ -257,7 +260,7 @@ def _add_command(group: click.Group, program: Program, declared: Command) -> Non
     function = inputs.takes(*parameters, *timing, *[_DRY] * len(templates))(function)
     if declared.repeats:
         function = inputs.multiple(function)
-    function = _takes(declared.on, program)(function)
+    function = _takes(declared.name, declared.on, program)(function)
     about = program.describe(declared.description)
     _register(group, declared.name, about, function).later = declared.later
 
@@ -339,18 +342,20 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
             "-a", "--append", is_flag=True, help="Add to what is there instead of replacing it"
         )(function)
     if declared.on is not None:
-        function = _takes(declared.on, program)(function)
+        function = _takes(declared.name, declared.on, program)(function)
     about = (
         f"{declared.description}\n\nWithout a file it is read from a pipe, or $EDITOR is opened."
     )
     _register(group, declared.name, program.describe(about), function)
 
 
-def _takes(on: On, program: Program) -> Callable[..., Any]:
+def _takes(name: str, on: On, program: Program) -> Callable[..., Any]:
     """Return a decorator that adds the ``identity`` argument, or nothing for ``On.NEW``."""
     if on is On.NEW:
         return lambda function: function
     listed = f"range|{program.noun}id_list" if on is On.EACH else f"{program.noun}id"
+    if program.noun == ZONE.noun and name != DELETE.name:  # No zone can delete itself.
+        return zone_argument("identity", metavar=listed)
     return argument("identity", metavar=listed)
 
 

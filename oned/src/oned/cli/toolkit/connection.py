@@ -11,6 +11,7 @@ import click
 
 from oned.cli.credentials import DEFAULT_ENDPOINT, find_endpoint, find_session, has_local_tls
 from oned.cli.terminal import ask_password
+from oned.cli.toolkit.zone_argument import ZoneArgument
 
 if TYPE_CHECKING:
     from oned.cli.client import Client
@@ -75,6 +76,11 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
             return zones.enter(current, zones.find(current, in_zone)).client
 
         is_directed = bool(endpoint) or in_zone is not None
-        return function(Session(connect, verbose=verbose, is_directed=is_directed), *args, **kwargs)
+        session = Session(connect, verbose=verbose, is_directed=is_directed)
+        context = click.get_current_context()
+        for parameter in context.command.params:
+            if isinstance(parameter, ZoneArgument):
+                kwargs = parameter.filled(context, session, kwargs)
+        return function(session, *args, **kwargs)
 
     return wrapper

@@ -30,7 +30,8 @@ from oned.cli.declare.parameters import (
     Typed,
 )
 from oned.cli.declare.program import Member
-from oned.cli.toolkit.resource import CommandError, Resource, read_template
+from oned.cli.toolkit.resource import ZONE, CommandError, Resource, read_template
+from oned.cli.toolkit.zone_argument import zone_argument
 
 if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
@@ -87,6 +88,8 @@ def _parts(parameters: Iterable[Parameter]) -> Iterator[Typed]:
 def _declare(key: str, part: Typed) -> _Decorator:
     """Return the click decorator for an argument, option or flag, passed on as ``key``."""
     if isinstance(part, Argument):
+        if part.of == ZONE.noun:
+            return zone_argument(key, metavar=part.name)
         return argument(key, metavar=part.name, required=part.default is None)
     names = filter(None, (part.short, part.name, key))
     if isinstance(part, Flag):

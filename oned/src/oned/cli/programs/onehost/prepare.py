@@ -35,7 +35,13 @@ _LOGIN = re.compile(r"(?:(\w[\w.@-]*)@)?([A-Za-z0-9_:][A-Za-z0-9._:-]*)", re.ASC
 @trust.confirming
 @connected
 def prepare(
-    session: Session, hosts: Sequence[str], *, storage: bool, prints: bool, replace: bool, yes: bool
+    session: Session,
+    hosts: Sequence[str],
+    *,
+    storage: bool,
+    prints: bool,
+    replace: bool,
+    confirm: bool,
 ) -> None:
     """Set up machines with apt or dnf as hosts of this zone.
 
@@ -53,7 +59,7 @@ def prepare(
         names = list(users) or ["HOST..."]
         click.echo(build_script(trust.zone_key(session), is_storage=storage), nl=False)
         command = " ".join(
-            ["onehost trust", *["--replace"] * replace, *["--confirm"] * yes, *names]
+            ["onehost trust", *["--replace"] * replace, *["--confirm"] * confirm, *names]
         )
         echo(f"Run this as root on each host. Then, here: {command}", err=True)
         return
@@ -66,7 +72,7 @@ def prepare(
         plans = {login.host: _plan(login, script, machines[login.host]) for login in logins}
         for name, plan in plans.items():
             trust.show(name, [*plan["change"], *machines[name].changes], plan["note"])
-        trust.confirm(yes=yes)
+        trust.require_consent(confirm=confirm)
         drivers, errors = _apply(logins, script, plans)
     try:
         if drivers:

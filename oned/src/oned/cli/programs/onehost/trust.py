@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from oned.cli.command import ResourceCommand, argument
+from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
@@ -52,10 +52,7 @@ def confirming(command: Callable[..., Any]) -> Callable[..., Any]:
     replace = click.option(
         "--replace", is_flag=True, help="Accept a changed host key, as after a reinstallation"
     )
-    confirm = click.option(
-        "--confirm", "--yes", "yes", is_flag=True, help="Confirm without being asked"
-    )
-    return replace(confirm(command))
+    return replace(confirm_option()(command))
 
 
 @click.command("trust", cls=ResourceCommand)
@@ -66,7 +63,7 @@ def confirming(command: Callable[..., Any]) -> Callable[..., Any]:
 @confirming
 @connected
 def trust(
-    session: Session, hosts: Sequence[str], fingerprint: str | None, *, replace: bool, yes: bool
+    session: Session, hosts: Sequence[str], fingerprint: str | None, *, replace: bool, confirm: bool
 ) -> None:
     """Make all servers know hosts' SSH keys, and let the hosts log in to each other.
 
@@ -81,7 +78,7 @@ def trust(
                 f" {machine.fingerprint}, not {fingerprint}"
             )
         show(machine.name, machine.changes)
-    confirm(yes=yes or fingerprint is not None)
+    require_consent(confirm=confirm or fingerprint is not None)
     store(session, machines, replace=replace)
     echo("Done. Register a new host with: onehost create NAME -i kvm -v kvm")
 
@@ -144,9 +141,9 @@ def show(name: str, changes: Sequence[str], notes: Sequence[str] = ()) -> None:
     echo("\n".join([f"{name}:", *lines]))
 
 
-def confirm(*, yes: bool) -> None:
+def require_consent(*, confirm: bool) -> None:
     """Raise ``CommandError`` unless the user agrees."""
-    if not (yes or (sys.stdin.isatty() and click.confirm("Go on?", err=True))):
+    if not (confirm or agrees()):
         raise CommandError("Nothing was changed. Confirm on a terminal, or add --confirm.")
 
 

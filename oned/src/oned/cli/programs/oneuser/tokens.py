@@ -2,7 +2,7 @@
 
 A token is used in place of a password. It is saved in a file such as one_auth, from which the other
 commands read it. A new token is also printed, and replaces an existing one_auth only with
-``--force`` or after a confirmation. Asking for a token that lasts 0 seconds deletes all the user's
+``--confirm`` or if the user agrees. Asking for a token that lasts 0 seconds deletes all the user's
 tokens instead.
 """
 
@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import os
 import shlex
-import sys
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -18,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from oned.cli.command import ResourceCommand, argument
+from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.terminal import ask_password, echo, read_stdin
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import GROUP, USER, CommandError
@@ -66,7 +66,7 @@ def _create_and_save_token(
     *,
     seconds: int,
     group: str | None,
-    force: bool,
+    confirm: bool,
     from_pipe: bool,
 ) -> None:
     caller = _as(session, username, from_pipe=from_pipe)
@@ -77,16 +77,11 @@ def _create_and_save_token(
         echo("Tokens deleted.")
         return
     path = Path(os.environ.get("ONE_AUTH") or Path("~/.one/one_auth").expanduser())
-    if force or not path.exists() or _may_overwrite(path):
+    if confirm or not path.exists() or agrees(f"Do you want to overwrite the file {path}?"):
         _write(path, f"{name}:{token}")
     else:
-        echo(f"File {path} exists, use --force to overwrite.")
+        echo(f"File {path} exists, use --confirm to overwrite.")
     echo(f"Authentication Token is:\n{name}:{token}")
-
-
-def _may_overwrite(path: Path) -> bool:
-    """Ask the user whether to overwrite ``path``. Return False if there is no terminal."""
-    return sys.stdin.isatty() and click.confirm(f"Do you want to overwrite the file {path}?")
 
 
 def _creating(name: str) -> ResourceCommand:
@@ -95,7 +90,7 @@ def _creating(name: str) -> ResourceCommand:
     decorators: tuple[Any, ...] = (
         connected,
         _stdin_password,
-        click.option("--force", is_flag=True, help="Overwrite one_auth without a question"),
+        confirm_option("Overwrite one_auth without being asked", "--force"),
         click.option("--group", metavar="id|name", help="Group that the token is restricted to"),
         click.option(
             "--time",

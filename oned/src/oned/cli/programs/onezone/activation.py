@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 import click
 
-from oned.cli.command import argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.zone_argument import zone_argument
 from oned.template import Template
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 @click.command("activate")
-@argument("zoneid")
+@zone_argument()
 @click.option("--check", is_flag=True, help="Change nothing; in an active zone, show the progress")
 @click.option(
     "--front-end", "front_ends", metavar="host", multiple=True, help="A front-end of OpenNebula"

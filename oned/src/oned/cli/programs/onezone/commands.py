@@ -38,6 +38,7 @@ from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.zone_argument import always, zone_argument
 from oned.fitness import outlook
 from oned.template import Template, Vector
 
@@ -191,7 +192,7 @@ onezone = build(PROGRAM, in_list=_add_zone_status, in_show=_add_server_status)
 
 
 @onezone.command("server-add")
-@argument("zoneid")
+@zone_argument()
 @click.option("-n", "--name", metavar="server_name", help="Zone server name")
 @click.option("-r", "--rpc", metavar="endpoint", help="Zone server RPC endpoint (a URL)")
 @click.option("-g", "--grpc-endpoint", metavar="host:port", help="Zone server gRPC endpoint")
@@ -253,7 +254,7 @@ def server_add(
 
 
 @onezone.command("server-invite")
-@argument("zoneid")
+@zone_argument()
 @argument("serverid")
 @connected
 def server_invite(session: Session, zoneid: str, serverid: str) -> None:
@@ -273,7 +274,7 @@ def server_invite(session: Session, zoneid: str, serverid: str) -> None:
 
 
 @onezone.command("server-del")
-@argument("zoneid")
+@zone_argument()
 @argument("serverid")
 @connected
 def server_del(session: Session, zoneid: str, serverid: str) -> None:
@@ -293,7 +294,7 @@ def server_del(session: Session, zoneid: str, serverid: str) -> None:
 
 
 @onezone.command("server-reset")
-@argument("zoneid")
+@zone_argument()
 @argument("serverid")
 @connected
 def server_reset(session: Session, zoneid: str, serverid: str) -> None:
@@ -309,7 +310,7 @@ def server_reset(session: Session, zoneid: str, serverid: str) -> None:
 
 
 @onezone.command("server-promote")
-@argument("zoneid")
+@zone_argument()
 @argument("serverid", required=False)
 @click.option(
     "--despite",
@@ -325,6 +326,8 @@ def server_promote(
     Changes that arrive meanwhile wait for the new leader; none is lost. An impaired server gets
     a warning, and hands over again if another is fitter. With --despite, it stays until
     "onezone server-release". "onezone check" names the impairments.
+
+    A single number is the zone's ID. So give the server's name, or both IDs.
     """
     if despite is not None and (serverid is None or not despite.strip(", ")):
         raise CommandError('--despite needs a server, and names of impairments or "all".')
@@ -355,7 +358,7 @@ def _require_keeping(session: Session, zone: int) -> None:
 
 
 @onezone.command("server-release")
-@argument("zoneid")
+@zone_argument()
 @connected
 def server_release(session: Session, zoneid: str) -> None:
     """No longer keep the leader that "server-promote --despite" chose.
@@ -371,7 +374,7 @@ def server_release(session: Session, zoneid: str) -> None:
 
 
 @onezone.command("level")
-@argument("zoneid")
+@zone_argument(is_harmless=lambda given: given["held"] is None)
 @click.option("--hold/--release", "held", default=None, help="Keep the level, or no longer")
 @connected
 def level(session: Session, zoneid: str, held: bool | None) -> None:
@@ -391,11 +394,11 @@ def level(session: Session, zoneid: str, held: bool | None) -> None:
 
 
 @onezone.command("migrations")
-@argument("zoneid", required=False)
+@zone_argument(is_harmless=always)
 @connected
-def migrations(session: Session, zoneid: str | None) -> None:
+def migrations(session: Session, zoneid: str) -> None:
     """Show the progress of the data migrations that follow an upgrade or a new key."""
-    zone = session.zone_id() if zoneid is None else session.identify(ZONE, zoneid)
+    zone = session.identify(ZONE, zoneid)
     unfinished = session.document("one.zone.migrations", zone)
     for job in unfinished:
         echo(f"{job.findtext('NAME')}: {job.findtext('DONE')} of {job.findtext('TOTAL')} rows")

@@ -6,12 +6,12 @@ import time
 
 import click
 
-from oned.cli.command import argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.zone_argument import always, zone_argument
 from oned.constants import CREDENTIAL_MIGRATIONS
 
 _STALL_SECONDS = 120
@@ -29,15 +29,15 @@ for them."""
 
 
 @click.command("protect-credentials")
-@argument("zoneid", required=False)
+@zone_argument(is_harmless=always)
 @connected
-def protect_credentials(session: Session, *, zoneid: str | None) -> None:
+def protect_credentials(session: Session, *, zoneid: str) -> None:
     """Store passwords with a slow, salted hash, and encrypt other credentials with one_key.
 
     This applies to the whole federation, and cannot be undone. The command waits until this zone
     has converted its credentials, and is safe to interrupt and to repeat.
     """
-    zone = session.zone_id() if zoneid is None else session.identify(ZONE, zoneid)
+    zone = session.identify(ZONE, zoneid)
     outages.through_outages(lambda: session.call("one.zone.protectcredentials", zone))
     _wait_until_converted(session, zone)
     echo(f"The credentials of zone {zone} are protected.")

@@ -18,6 +18,7 @@ from oned import textfiles
 from oned.cli import credentials
 from oned.cli.client import ApiError
 from oned.cli.command import ResourceGroup, argument
+from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import local_time, text
 from oned.cli.programs.onezone import recovery
@@ -343,13 +344,13 @@ def expel(session: Session, zoneid: str) -> None:
 
 @federation.command("promote")
 @click.option("--force", is_flag=True, help="Do not ask the master, which is lost")
-@click.option("--confirm", "--yes", "yes", is_flag=True, help="Confirm --force without being asked")
+@confirm_option("Confirm --force without being asked")
 @connected
-def promote(session: Session, force: bool, yes: bool) -> None:
+def promote(session: Session, force: bool, confirm: bool) -> None:
     """Make this zone the master. It catches up first, and the master becomes a slave."""
-    if force and not yes:
+    if force and not confirm:
         echo(_FORCED, err=True)
-        if not (sys.stdin.isatty() and click.confirm("Promote this zone?", err=True)):
+        if not agrees("Promote this zone?"):
             raise CommandError("Nothing was changed. Confirm on a terminal, or add --confirm.")
     zone = session.call("one.federation.promote", force)
 

@@ -7,22 +7,22 @@ from typing import BinaryIO
 
 import click
 
-from oned.cli.command import argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.zone_argument import always, zone_argument
 
 _KEY_FILE_BYTES = 4096
 
 
 @click.command("adopt-key")
-@argument("zoneid", required=False)
+@zone_argument(is_harmless=always)
 @click.option("--old", metavar="file", type=click.File("rb"), help="The former one_key, or -")
 @click.option("--lost", is_flag=True, help="The former one_key is lost, with what it encrypted")
 @connected
-def adopt_key(session: Session, *, zoneid: str | None, old: BinaryIO | None, lost: bool) -> None:
+def adopt_key(session: Session, *, zoneid: str, old: BinaryIO | None, lost: bool) -> None:
     """Make the zone use the new one_key that you have put on every server.
 
     The zone then encrypts its stored secrets again, as 'onezone migrations' shows. It keeps the
@@ -36,7 +36,7 @@ def adopt_key(session: Session, *, zoneid: str | None, old: BinaryIO | None, los
         key = ""
     if old and not (key and key.lstrip("\ufeff").isprintable()):
         raise CommandError("The file of --old must hold a one_key: one line in UTF-8.")
-    zone = session.zone_id() if zoneid is None else session.identify(ZONE, zoneid)
+    zone = session.identify(ZONE, zoneid)
     session.call("one.zone.adoptkey", zone, key, lost)
     echo(f"Zone {zone} encrypts with its leader's file one_key.")
 

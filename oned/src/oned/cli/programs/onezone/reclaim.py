@@ -6,7 +6,6 @@ After a restore, the zone compares its database with its hosts and datastores, t
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace
@@ -15,6 +14,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -29,7 +29,7 @@ _ID_MAX = 2**31 - 1
 
 @click.command("reclaim")
 @click.option("--vm", metavar="id", type=click.IntRange(0, _ID_MAX), help="Only this VM")
-@click.option("--confirm", "--yes", is_flag=True, help="Do not ask")
+@confirm_option()
 @click.option(
     "--give-up",
     metavar="host",
@@ -121,7 +121,7 @@ def _give_up(session: Session, zone: int, names: tuple[str, ...], *, confirm: bo
 
 def _is_confirmed(*, confirm: bool) -> bool:
     """Return True if --confirm was given or the user agrees. Otherwise print how to confirm."""
-    if confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True)):
+    if confirm or agrees():
         return True
     echo("This was a preview. To carry it out, add --confirm.")
     return False

@@ -5,13 +5,13 @@ The master either takes the newer accounts from another zone, or rolls all zones
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import click
 
+from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import text
 from oned.cli.terminal import echo
@@ -29,16 +29,16 @@ POLL_SECONDS = 0.1
 
 @click.command("resume")
 @click.option("--roll-back", is_flag=True, help="Give all zones the accounts of the backup")
-@click.option("--confirm", "--yes", "yes", is_flag=True, help="Confirm without being asked")
+@confirm_option()
 @connected
-def resume(session: Session, roll_back: bool, yes: bool) -> None:
+def resume(session: Session, roll_back: bool, confirm: bool) -> None:
     """Let a restored master go on, with the newest accounts that it can reach.
 
     The command first shows what will change, and asks. Expelled zones stay out in any case.
     """
     differences = outages.through_outages(lambda: session.document("one.federation.differences"))
     echo("\n".join(_preview(differences, roll_back=roll_back)))
-    if not (yes or (sys.stdin.isatty() and click.confirm("Go on?", err=True))):
+    if not (confirm or agrees()):
         raise CommandError("Nothing was changed. Confirm on a terminal, or add --confirm.")
     session.call("one.federation.resume", roll_back, differences.findtext("MARK", ""))
     deadline = time.monotonic() + outages.OUTAGE_SECONDS

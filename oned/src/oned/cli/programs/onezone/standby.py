@@ -9,18 +9,18 @@ import time
 
 import click
 
-from oned.cli.command import argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.zone_argument import zone_argument
 
 FLUSH_SECONDS = 120
 
 
 @click.command("handover")
-@argument("zoneid")
+@zone_argument()
 @connected
 def handover(session: Session, *, zoneid: str) -> None:
     """Stop this zone's writes and archive the last ones, so that its standby can take over.
@@ -41,7 +41,7 @@ def handover(session: Session, *, zoneid: str) -> None:
 
 
 @click.command("promote")
-@argument("zoneid")
+@zone_argument()
 @click.option("--disaster", is_flag=True, help="The primary is lost: do without its handover")
 @click.option("--force", is_flag=True, help="Even if the primary is alive or the standby is behind")
 @click.option("--drill", is_flag=True, help="Change nothing; check the archive, hosts and one_key")

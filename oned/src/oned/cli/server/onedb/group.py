@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from oned import private
+from oned.cli import confirmation
 from oned.cli.command import ResourceGroup
 from oned.cli.server.mysql import refuse_dump
 from oned.cli.settings import adopt_server_variables, default_path, settings
@@ -60,8 +61,8 @@ def force_option(what: str) -> Callable[[F], F]:
     return click.option("-f", "--force", is_flag=True, help=what)
 
 
-confirm_option = click.option(
-    "--confirm", is_flag=True, help="Without a location: rebuild the zone without asking"
+confirm_option = confirmation.confirm_option(
+    "Without a location: rebuild the zone without being asked"
 )
 
 

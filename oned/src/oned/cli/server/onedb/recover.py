@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import sys
 from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
@@ -18,6 +17,7 @@ from tempfile import mkdtemp
 import click
 
 from oned import private
+from oned.cli.confirmation import agrees
 from oned.cli.server import protecting
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
@@ -275,7 +275,7 @@ class _Rebuild:
             self._ask_servers(chosen, ranked)
         self._announce(chosen, ranked[0])
         if not (named or options.confirm):
-            if not (sys.stdin.isatty() and click.confirm("Rebuild the zone?", err=True)):
+            if not agrees("Rebuild the zone?"):
                 echo("Nothing was changed. To rebuild the zone, add --confirm.")
                 raise click.exceptions.Exit
             self._ask_servers(chosen, ranked)  # Servers may be back by now.
