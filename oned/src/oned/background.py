@@ -10,7 +10,7 @@ task raises an exception, which is a bug unless some caller awaits the task:
 - ``essential`` stops the server. Use it only if the server's data cannot be trusted afterwards.
 - ``awaited`` leaves the error to the code that awaits the task.
 
-To *report* an error is to log it with its traceback, and to count it. A task that keeps failing is
+To report an error is to log it with its traceback, and to count it. A task that keeps failing is
 listed as the standing problem ``task_failing``, so that its server does not look healthy.
 
 At shutdown, each component calls ``stop``, or ``wait`` for jobs that must not be interrupted.

@@ -1,7 +1,7 @@
 """A server's clocks and random numbers, which the simulator replaces.
 
-The *zone's time* is the wall-clock time on which the servers agree. It differs from their system
-clocks after these have jumped: see ``oned.fitness.clocks``.
+The zone's time differs from the servers' system clocks after these have jumped: see
+``oned.fitness.clocks``.
 """
 
 from __future__ import annotations

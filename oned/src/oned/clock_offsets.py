@@ -1,7 +1,6 @@
 """Describes how the servers' system clocks differ from the zone's time.
 
-The *zone's time* is the wall-clock time on which the servers agree. It does not immediately follow
-a *leap*, a sudden jump of their clocks. ``oned.fitness.clocks`` computes these values.
+``oned.fitness.clocks`` computes these values.
 """
 
 from __future__ import annotations

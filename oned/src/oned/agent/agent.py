@@ -1,7 +1,6 @@
 """Handles the orders, queries and reports of one connection from a leader.
 
-An *order* must be executed only once, so the host's *journal* records it and its result. A *query*
-is safe to repeat. Several agents may run on a host concurrently, and share only its files.
+Several agents may run on a host concurrently, and share only its files.
 """
 
 from __future__ import annotations

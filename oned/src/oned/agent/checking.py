@@ -1,8 +1,8 @@
 """Answers the query ``check``, which looks for problems in the host's configuration.
 
-This module gathers facts concurrently, and ``findings`` evaluates them. A *finding* is a message
-that describes one problem. All parts of a check add their facts to one *result*, a ``Checked``.
-Each part has a timeout, so a hanging mount or an unreachable peer delays only its own finding.
+This module gathers facts concurrently, and ``findings`` evaluates them. All parts of a check add
+their facts to one *check result*, a ``Checked``. Each part has a timeout, so a hanging mount or an
+unreachable peer delays only its own finding.
 """
 
 from __future__ import annotations

@@ -3,8 +3,7 @@
 ``linux`` implements it for a real host, and the simulator for a simulated one. These primitives
 contain no logic about orders: that is in their callers, where the simulator tests it.
 
-An empty ``host`` means this host. Programs inherit ``lock``, so that it stays held for as long as
-they run.
+An empty ``host`` means this host.
 """
 
 from __future__ import annotations

@@ -2,10 +2,9 @@
 
 No API method is implemented here: those are in ``oned.resources``. Start reading at ``dispatcher``.
 
-A *call* is one XML-RPC request. Its first parameter is the *session*, usually ``user:password``,
-from which authentication derives the *caller*. A *fault* is an XML-RPC protocol error, while a
-*failure* is an error in OpenNebula's result array. A failure's *kind* tells the client whether a
-retry is safe. *Long* requests and answers are handled in pieces, within a memory budget.
+Its first parameter is the *session*, usually ``user:password``, from which authentication derives
+the *caller*. An *XML-RPC fault* is an XML-RPC protocol error, while a *failure* is an error in
+OpenNebula's result array. Long requests and answers are handled in pieces, within a memory budget.
 
 - ``server`` listens, routes by path, and shuts down.
 - ``http_calls`` handles the HTTP side of calls; ``bodies`` reads requests, and ``clients`` finds
@@ -21,4 +20,9 @@ retry is safe. *Long* requests and answers are handled in pieces, within a memor
 - ``auditor`` stores, logs and trims audit records in the background.
 - ``channels`` has backups, tunnels, uploads, events and OneGate.
 - ``services`` holds the state that all calls share, such as ``metrics``.
+
+Terms:
+
+- A *call* is one XML-RPC request.
+- To *catch up* is to wait until this server has applied the leader's committed writes.
 """

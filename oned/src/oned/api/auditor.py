@@ -1,11 +1,8 @@
 """Does the audit trail's work in the background, so that no call waits for it.
 
-A *note* is the audit record of a call that changed nothing, such as a login. Notes are queued in
-memory, and each server sends its own to the leader, which stores them in the audit table. The
-leader also copies the records of changes from the table to its log file, and deletes old records.
-
-The zone's *level* is the version of its stored data, which rises after all servers are upgraded. A
-*standby* is a read-only zone that copies another zone, its *primary*.
+Notes are queued in memory, and each server sends its own to the leader, which stores them in the
+audit table. The leader also copies the records of changes from the table to its log file, and
+deletes old records.
 """
 
 from __future__ import annotations

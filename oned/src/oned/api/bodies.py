@@ -1,8 +1,8 @@
 """Reads HTTP request bodies within limits on size and time.
 
-A body of more than ``SMALL`` bytes is *long*, and is accepted only from an authenticated caller.
-Long bodies share a memory budget, since each is held several times over while its call runs: as
-bytes, as text, parsed, and as an entry of the log.
+A body of more than ``SMALL`` bytes is long, and is accepted only from an authenticated caller. Long
+bodies share a memory budget, since each is held several times over while its call runs: as bytes,
+as text, parsed, and as an entry of the log.
 """
 
 from __future__ import annotations

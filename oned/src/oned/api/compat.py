@@ -4,7 +4,7 @@ Each route is translated to and from a procedure of ``oned.api.peer_calls``, whi
 use it. Anyone can reach these routes, so each request has its own proof: a signature, a password
 or a token. The formats are frozen. The console's route is in ``oned.console.compat``.
 
-*Audit notes* are the audit records of calls that changed nothing. A *sign-on* is a login through
+Audit notes are the audit records of calls that changed nothing. A *sign-on* is a login through
 OpenID Connect. An ``address`` is that of the client for whom a request is made.
 """
 

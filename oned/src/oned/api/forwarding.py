@@ -3,8 +3,7 @@
 A call that was sent is never retried, since it may have run even if its answer is lost. The caller
 is told that the outcome is unknown.
 
-A failure's *kind* tells the client whether a retry is safe. Servers of older releases do not state
-it in an HTTP header.
+Servers of older releases do not state a failure's kind in an HTTP header.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Passes the HTTP requests of calls to the dispatcher, and sends the answers within limits.
 
-A *call* is one XML-RPC request. A *long* request is authenticated before it is read to its end, and
-a long answer is streamed. ``work`` identifies whose share of CPU time and memory a call uses.
+A long request is authenticated before it is read to its end, and a long answer is streamed.
+``work`` identifies whose share of CPU time and memory a call uses.
 """
 
 from __future__ import annotations

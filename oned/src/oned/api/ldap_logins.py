@@ -1,10 +1,8 @@
 """Verifies LDAP passwords before a session is authenticated, without delaying other calls.
 
-A *session* is the ``user:password`` string that each call carries. Each server queries the LDAP
-directory itself. If the account must be created or changed, a follower passes the session to the
-leader, which queries the directory again: no server trusts another's check.
-
-The zone's *level* is a version number that determines which features it may use.
+Each server queries the LDAP directory itself. If the account must be created or changed, a follower
+passes the session to the leader, which queries the directory again: no server trusts another's
+check.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Records an OpenID Connect sign-on on the leader: the account, its groups and the used attempt.
 
-An *attempt* is one visit to the identity provider's login page, and its ID begins with its start
-time. Any server verifies the provider's answer, and passes the result to the leader. Recording is
+Any server verifies the provider's answer, and passes the result to the leader. Recording is
 idempotent, so the call is retried across a failover.
 """
 

@@ -4,9 +4,9 @@ A feature declares a ``Procedure``, and registers its handler with ``PeerCalls.s
 leader with ``Leader.call``, and any other member with ``PeerCalls.call``. A call returns the
 procedure's reply or raises ``PeerFailure``, and runs at most once unless it is idempotent.
 
-A zone may mix releases, so a procedure's name never changes, and new fields need defaults.
-Peers of release 0.5 and earlier do not support these calls. For them a procedure can have a
-*fallback*, which sends the request over HTTP to the API port: see ``oned.api.compat``.
+A zone may mix releases, so a procedure's name never changes, and new fields need defaults. Peers of
+release 0.5 and earlier do not support these calls. For them a procedure can have a fallback, which
+sends the request over HTTP to the API port: see ``oned.api.compat``.
 """
 
 from __future__ import annotations

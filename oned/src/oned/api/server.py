@@ -1,7 +1,7 @@
 """The HTTP server of the public port. It listens, routes requests by path, and shuts down.
 
-An XML-RPC request is a *call*. The optional SHARED_PORT serves the same API, but only while this
-server is a member of its zone. OneGate, the API for guests, has a port of its own.
+The optional SHARED_PORT serves the same API, but only while this server is a member of its zone.
+OneGate, the API for guests, has a port of its own.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""The state that all API calls of a server share.
-
-A *session* is the ``user:password`` string that each call carries, and ``address`` is the client's
-IP address.
-"""
+"""The state that all API calls of a server share."""
 
 from __future__ import annotations
 

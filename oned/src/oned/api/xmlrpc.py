@@ -4,8 +4,7 @@ Any input yields either a ``MethodCall`` or a ``Fault``. Parsing stays cheap, be
 (and so entities) are rejected, and depth, parameters and strings are limited. The server limits the
 size of the body.
 
-The *session* is a call's first parameter, which holds the credentials. A *multicall*
-(``system.multicall``) carries several calls in one request.
+A *multicall* (``system.multicall``) carries several calls in one request.
 """
 
 from __future__ import annotations

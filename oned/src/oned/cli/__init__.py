@@ -1,6 +1,6 @@
 """The command-line programs.
 
-A *program* is one executable, such as ``onevm``, and a *command* is one of its subcommands, such as
+A *program* is one executable, such as ``onevm``, and a command is one of its subcommands, such as
 ``onevm list``. The *front-end* is the set of servers whose XML-RPC API the clients call. Begin with
 ``programs.onecluster`` for a small client, or with ``server.main`` for the daemon.
 

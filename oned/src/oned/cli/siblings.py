@@ -1,8 +1,8 @@
 """Finds the address of a zone's server when DNS fails, by asking another server of the zone.
 
 The server that is asked, the *origin*, is the one that the user has named. Servers of one zone are
-recognized by their *history*: an ID of the zone's data that they all report. A ``Get`` is a
-function that fetches the JSON at a URL path of one server.
+recognized by their history: an ID of the zone's data that they all report. A ``Get`` is a function
+that fetches the JSON at a URL path of one server.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 A zombie is a guest that runs on a host, but that the restored database does not list there. Its ID,
 addresses and console ports must not be reused. ``oned.resources.zone.restores`` now does this.
-
-A ``Draft`` collects the database changes of one transaction.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
 """Names that earlier releases exported, and that have no direct successor.
 
 Only the tables of aliases refer to them. Invalid input raises the API's ``Failure``.
-
-A ``Draft`` collects the database changes of one transaction. An *order* is a stored request for a
-host to do some work.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Reads oned.conf and the environment into frozen settings. It opens no database or socket.
 
 Begin with ``settings``, which declares the attributes, and ``reader``, which parses the file. A
-*kind* is the type of a value, and a *section* a vector attribute such as ``RAFT = [ ... ]``. A
-*slip* is a mistake that only causes a warning. A *guard* is a setting that protects something, and
-a *hazard* is a slip that disables a guard, truncates a value or could delete data.
+*setting kind* is the type of a value, and a *setting section* a vector attribute such as
+``RAFT = [ ... ]``. A *slip* is a mistake that only causes a warning. A *guard setting* protects
+something, and a *hazard* is a slip that disables a guard, truncates a value or could delete data.
 
 declarations  ties dataclass fields to attributes; ``kinds`` parses their values
 findings      collects the warnings; ``names`` recognizes misspelt attributes

@@ -1,8 +1,6 @@
 """Collects what is wrong with an oned.conf, by file and line.
 
-An *error* stops the server. A *slip* is a mistake that only gives a warning, because servers
-already run with such files. A *hazard* is a slip that cuts off a value, disables a guard or could
-delete data, and fails ``oned check``. A *note* is about something that may be intended.
+An *error* stops the server. A *configuration note* is about something that may be intended.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Reads oned.conf's lists of restricted attributes, encrypted attributes and VM operations.
 
-These are *guards*: settings that protect something. A list replaces its default, so one typo could
+These are guards: settings that protect something. A list replaces its default, so one typo could
 turn every guard off. Wrong quotes and separators are therefore tolerated, and if anything else is
 wrong the default stays in force as well. Warnings about such mistakes are added to ``findings``.
 """

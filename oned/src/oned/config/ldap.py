@@ -1,7 +1,4 @@
-"""Reads OpenNebula's ldap_auth.conf: YAML whose keys are Ruby symbols.
-
-A *directory* is a list of LDAP servers that replicate each other.
-"""
+"""Reads OpenNebula's ldap_auth.conf: YAML whose keys are Ruby symbols."""
 
 from __future__ import annotations
 

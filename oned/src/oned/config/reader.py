@@ -1,7 +1,7 @@
 """Parses oned.conf into a ``Config``. Every value is validated, and errors name file and line.
 
-A *section* is a vector attribute, and a ``label`` names a setting, as in ``RAFT/LIMIT_PURGE``. For
-a *lenient* setting, an invalid value only causes a warning. ``Findings`` collects the warnings.
+A section is a vector attribute, and a ``label`` names a setting, as in ``RAFT/LIMIT_PURGE``. For a
+*lenient* setting, an invalid value only causes a warning. ``Findings`` collects the warnings.
 
 A setting's ``item`` is the dataclass field that declares it. An attribute is *known* once the
 reader has met its declaration.

@@ -2,7 +2,7 @@
 
 A *retention setting* decides what is kept, and is marked with ``declarations.retains``. If its
 value is invalid, or the file also seems to set it under another name or in another place, the
-server starts with the reading that keeps the most. The mistake is a *hazard*: ``oned check`` fails.
+server starts with the reading that keeps the most. The mistake is a hazard: ``oned check`` fails.
 """
 
 from __future__ import annotations

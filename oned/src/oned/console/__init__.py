@@ -4,8 +4,7 @@ It has no rights of its own: each read and action passes the API's checks as the
 Start reading at ``routes``, then ``viewer``.
 
 A *page* is an open browser tab with its WebSocket. A *view* is a JSON document that a page
-subscribes to, and a *form* is a dialog that ends in an API call. A *ticket* is the signed session
-in the login cookie, and a *viewer* is a logged-in user's access to the API.
+subscribes to, and a *form* is a dialog that ends in an API call.
 
 - ``routes`` has the HTTP paths, ``guards`` their cross-site checks, and ``assets`` serves files.
 - ``logins``, ``second_factors`` and ``sign_on`` log users in and out.
@@ -29,4 +28,12 @@ in the login cookie, and a *viewer* is a logged-in user's access to the API.
   ``form_requests`` bounds the work of repeated requests.
 - ``actions`` and ``outcomes`` serve pages of release 0.3 that stay open during an upgrade.
 - ``static`` has the browser's code: plain ES modules, which ``bundle`` joins, and CSS.
+
+Terms:
+
+- A *list column* is a function that extracts one value from an object's XML, to search, filter or
+  sort by.
+- A *challenge* is a signed proof that a login has passed its first step, so that any server can
+  accept its second-factor code.
+- An *ACL selector* is a rule's number for one user, one group or everybody.
 """

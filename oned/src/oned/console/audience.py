@@ -1,8 +1,7 @@
 """Works out who may use an object, through its permissions, ACL rules and VDCs.
 
-A *selector* is an ACL rule's number for one user, one group or everybody. An object's *audience*
-maps each selector that may use it to the rule that allows this, or to None if its permissions do. A
-*tenant* is any user who is not an administrator.
+An object's *audience* maps each selector that may use it to the rule that allows this, or to None
+if its permissions do.
 """
 
 from __future__ import annotations

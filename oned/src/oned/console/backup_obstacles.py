@@ -1,8 +1,8 @@
 """Predicts whether planned backups would be refused if they were due now.
 
-An *obstacle* is a sentence with the reason, or "" if there is none. A backup runs with the rights
-of its job's owner or its schedule's author. Those rights, the datastore and the VM's state are
-checked as in ``oned.resources.vms.methods.backup_queue``; disks, free space and quotas are not.
+A *backup obstacle* is a sentence with the reason, or "" if there is none. A backup runs with the
+rights of its job's owner or its schedule's author. Those rights, the datastore and the VM's state
+are checked as in ``oned.resources.vms.methods.backup_queue``; disks, free space and quotas are not.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Caches expensive reads for all console pages of a server, until it has been idle for a while.
 
-A *column* is a function that extracts one value from an object's XML, to search, filter or sort by.
-The *journal* records which objects have changed.
+The *cache journal* records which objects have changed.
 """
 
 from __future__ import annotations

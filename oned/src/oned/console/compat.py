@@ -1,8 +1,6 @@
 """The private HTTP route by which consoles of 0.5 and earlier ask each other for a view.
 
 It is translated to and from ``peers.READ_VIEW``, like the routes in ``oned.api.compat``.
-
-A *view* is a JSON document that the web console displays.
 """
 
 from __future__ import annotations

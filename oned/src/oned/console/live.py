@@ -1,8 +1,8 @@
-"""``/console/live``: the WebSocket of a *page*, an open browser tab of the console.
+"""``/console/live``: the WebSocket of a page, an open browser tab of the console.
 
-The page subscribes to *views* (JSON documents), under keys of its choice. It gets each view
-immediately, and again when it has changed and ``refresh_budget`` allows. A heartbeat lets it notice
-a dead server without waiting for TCP.
+The page subscribes to views, under keys of its choice. It gets each view immediately, and again
+when it has changed and ``refresh_budget`` allows. A heartbeat lets it notice a dead server without
+waiting for TCP.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
 """Logs users in and out of the console.
 
-A login's *ticket*, a signed session string, is kept in a cookie that scripts cannot read. A
+A login's ticket, a signed session string, is kept in a cookie that scripts cannot read. A
 ``Holder`` is an authenticated user, with the login token that they used, if any.
-
-A *challenge* is a signed proof of a login's first step, which the browser sends back with its
-second-factor code. A ``Refusal`` is an HTTP error.
 """
 
 from __future__ import annotations

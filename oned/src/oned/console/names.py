@@ -1,6 +1,6 @@
 """Looks up objects' names by ID, and IDs by name, among the objects that a user may see.
 
-A *noun* is an object type as audit records spell it, such as "vm" or "vnet".
+An *audit noun* is an object type as audit records spell it, such as "vm" or "vnet".
 """
 
 from __future__ import annotations

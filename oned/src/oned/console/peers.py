@@ -1,7 +1,7 @@
-"""Asks other servers for console *views*, JSON documents, that only they can compute.
+"""Asks other servers for console views, JSON documents, that only they can compute.
 
-Each request carries the session of ``viewer``, the logged-in user. A *report* is the view of a
-server's own status.
+Each request carries the session of ``viewer``, the logged-in user. A *console report* is the view
+of a server's own status.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """Limits the CPU time that a server spends on keeping open pages current.
 
-A *view* is a JSON document that a page shows. Each refresh of a view adds its duration to the
-view's *debt*, and a view that is in debt waits. The budget repays debts in equal parts for each
-user, and for each of a user's views. So only views that change constantly or cost much are slowed,
-and no view can hold up a quiet one.
+Each refresh of a view adds its duration to the view's *debt*, and a view that is in debt waits. The
+budget repays debts in equal parts for each user, and for each of a user's views. So only views that
+change constantly or cost much are slowed, and no view can hold up a quiet one.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""Serves the web console's HTTP paths, below ``/console``.
-
-A *page* is an open browser tab, and a *view* is a JSON document that it shows. A *form* is a dialog
-that ends in an API call. A *ticket* is the signed session in the login cookie. To *catch up* is to
-wait briefly until this server has applied the leader's writes.
-"""
+"""Serves the web console's HTTP paths, below ``/console``."""
 
 from __future__ import annotations
 

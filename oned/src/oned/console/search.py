@@ -1,6 +1,6 @@
 """Turns the text of a list's search box into a predicate on objects.
 
-An object must match every *term*: a word, or several in straight or curly double quotes.
+An object must match every *search term*: a word, or several in straight or curly double quotes.
 
 - ``#17`` matches only that ID, and ``17`` also text that contains it.
 - A complete IP address matches that address in any spelling, but no longer one.

@@ -1,10 +1,6 @@
 """The step of a login that asks for a one-time (TOTP) code, or enrols a second factor.
 
-A *challenge* is a signed ticket that proves that the first step was passed, so any server can
-accept the code. A new secret and its recovery codes are derived from the challenge, and stored once
-a code is right.
-
-A *holder* is an authenticated user, with the factors that the login has passed.
+A new secret and its recovery codes are derived from the challenge, and stored once a code is right.
 """
 
 from __future__ import annotations

@@ -2,10 +2,6 @@
 
 The API's own list method decides what is visible. After one pass over the list's index, only
 objects that have changed are read again. A selection takes 17 bytes for each object.
-
-A *group* is a state or type by which the list can be filtered, such as "running". A *column* is a
-function that extracts one value from an object's XML, and a *row* is the dict that a page shows for
-an object.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """Single sign-on by OpenID Connect: the authorization code flow with PKCE.
 
-An *attempt* is one visit to the identity provider's login page. No server stores an open attempt.
-Its state, nonce and verifier are derived with ``one_key`` from its ID and a cookie, so any server
-can finish it, but only for the browser that began it. The provider sends the browser back to the
-console's page, whose script posts the answer.
+No server stores an open attempt. Its state, nonce and verifier are derived with ``one_key`` from
+its ID and a cookie, so any server can finish it, but only for the browser that began it. The
+provider sends the browser back to the console's page, whose script posts the answer.
 """
 
 from __future__ import annotations

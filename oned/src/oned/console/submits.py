@@ -1,12 +1,12 @@
-"""Previews a console *form*, a dialog that ends in an API call, and submits it exactly once.
+"""Previews a console form, a dialog that ends in an API call, and submits it exactly once.
 
 The browser gives each submit an idempotency key, and sends it again until it has an answer. With
-the change, the leader stores a *receipt* that maps the key to the answer: see
-``oned.resources.accounts.receipts``. An *inquiry* is a submit that only asks whether an earlier
+the change, the leader stores a receipt that maps the key to the answer: see
+``oned.resources.accounts.receipts``. An inquiry is a submit that only asks whether an earlier
 attempt took effect.
 
-A preview has a *digest* of its result: see ``forms.results``. A submit that sends it back is
-refused if a new dry run gives another one. That check is not part of the call's transaction.
+A preview has a digest of its result: see ``forms.results``. A submit that sends it back is refused
+if a new dry run gives another one. That check is not part of the call's transaction.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Tells whether the *tasks* of a call still run, or how they ended.
+"""Tells whether the tasks of a call still run, or how they ended.
 
-A task is work that continues after its call was answered, and a *handle* points to it: see
-``oned.model.calls.tasks``. Its status is "accepted" if its end is not stored, or not visible.
+A task's status is "accepted" if its end is not stored, or not visible.
 """
 
 from __future__ import annotations

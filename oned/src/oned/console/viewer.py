@@ -1,7 +1,7 @@
 """Gives the web console access to the API, with the rights of the logged-in user.
 
-Every read and change of the console goes through a ``Viewer``. The user's *ticket* is the signed
-session from the login cookie. A refused read or write raises ``Failure``.
+Every read and change of the console goes through a ``Viewer``. A refused read or write raises
+``Failure``.
 """
 
 from __future__ import annotations

@@ -1,12 +1,10 @@
 """The leader's background loops: sending orders, monitoring hosts and datastores, placing VMs.
 
 All their lasting state is in the tables, so the next leader continues from there. They change the
-tables only through *decisions*: functions, mostly of ``oned.resources``, that ``Changes.decide``
-runs as a transaction, in the same way as an API call.
+tables only through decisions: functions, mostly of ``oned.resources``, that ``Changes.decide`` runs
+as a transaction, in the same way as an API call.
 
-An *order* is one stored action for a host, such as a boot. It is *open* until its result is
-committed. A *query* is a request to a host that is not stored. A *term* is one server's period as
-the Raft leader. A method named ``follow...`` or ``..._changed`` tells a loop about a changed row.
+A method named ``follow...`` or ``..._changed`` tells a loop about a changed row.
 
 Begin with ``controller``, which starts the loops as ``tasks`` in each term. ``sample_relay`` and
 ``host_probe`` run on every server.

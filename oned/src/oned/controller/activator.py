@@ -1,7 +1,7 @@
 """Activates an imported or copied zone, and detects that another zone has taken over its hosts.
 
-An inactive zone sends no orders to hosts. A *copy* was started from the data of another zone, its
-*original*, and must stay inactive while that one is alive. A *survey* inspects machines with shell
+An inactive zone sends no orders to hosts. A copy was started from the data of another zone, its
+original, and must stay inactive while that one is alive. A survey inspects machines with shell
 scripts, without installing the agent.
 
 The decisions are in ``resources.zone.activation`` for an import, and in

@@ -1,10 +1,7 @@
 """Compares the backups in each backup datastore with the zone's images, after a restore or rebuild.
 
-That comparison is a *survey*. It is *open* until every directory of the datastore has been
-compared. The next leader repeats an open survey.
-
-A backup's *source* is its identifier in the datastore, and its *label* is a short text stored with
-it.
+That comparison is a survey. It is open until every directory of the datastore has been compared.
+The next leader repeats an open survey.
 """
 
 from __future__ import annotations

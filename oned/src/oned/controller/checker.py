@@ -1,12 +1,11 @@
 """Checks the setup of hosts: on request, and when the zone's requirements for a host have changed.
 
-A *plan* lists what to verify on one host, such as its networks and datastores. *Findings* are the
-problems that a check has found. They are stored with the plan's *basis*, which identifies the
-requirements that were checked. So a new leader runs only the missing checks, and an unchanged zone
-runs none.
+A *check plan* lists what to verify on one host, such as its networks and datastores. A check's
+findings are stored with the plan's *basis*, which identifies the requirements that were checked. So
+a new leader runs only the missing checks, and an unchanged zone runs none.
 
-The *planner* builds the plans from the zone's hosts, networks and datastores. A host is *reporting*
-while the leader has a current monitoring report from it.
+The *check planner* builds the plans from the zone's hosts, networks and datastores. A host is
+*reporting* while the leader has a current monitoring report from it.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """Compares a restored zone's database with the VMs that really exist on its hosts.
 
-A *source* is a host or a shared datastore, and is *awaited* until it has been compared. A *survey*
-lists its domains and VM directories, and a *sighting* is what that shows of one VM. A VM *differs*
-if its sightings contradict the database. Surveys are repeated until each source is compared and no
-VM differs.
+A survey lists a source's domains and VM directories, and a sighting is what that shows of one VM. A
+VM differs if its sightings contradict the database. Surveys are repeated until each source is
+compared and no VM differs.
 
 All progress is in the database, so a new leader continues with the sources that are left.
 """

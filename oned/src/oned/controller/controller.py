@@ -1,8 +1,6 @@
 """Starts the leader's loops in each term, passes them row changes, and stops them.
 
-The *loops* are background tasks, such as the scheduler and the host monitor. A *term* is one
-server's period as the Raft leader. An *order* is a stored action for a host, and is *open* until
-its result is committed. The zone's *level* is the version of its stored data.
+The *loops* are background tasks, such as the scheduler and the host monitor.
 """
 
 from __future__ import annotations

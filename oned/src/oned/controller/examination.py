@@ -1,7 +1,6 @@
 """Runs one check of a host's setup: queries the host, then its peers, and compares their answers.
 
-*Peers* are other hosts of its cluster, which test migration, shared storage and its fence device.
-*Subjects* are the things that one query asks a host to test. *Findings* are the problems found.
+*Test subjects* are the things that one query asks a host to test.
 
 The results are collected in three lists: ``findings``, ``on_request`` (findings of tests that only
 a user's request runs), and ``skipped`` (tests that could not be run).

@@ -1,8 +1,7 @@
 """Keeps the firewall rules of each host in line with the security groups of its VMs.
 
-A *rule set* has all rules of one host. A *round* sends it, and then *confirms* it: stores which
-groups and ports (filtered NICs) the host has loaded. A *generation* identifies one version of a
-group's rules.
+A *firewall round* sends a host its rule set, and then *confirms* it: stores which groups and ports
+(filtered NICs) the host has loaded.
 """
 
 from __future__ import annotations

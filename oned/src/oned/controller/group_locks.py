@@ -1,7 +1,7 @@
 """Grants the lock of each shared LVM volume group to one order at a time, first come first served.
 
 An order (an action that runs on a host) requests the lock in a line of its progress output, with a
-*ticket* that identifies the request. The leader stores the *holder*, and polls its host until the
+ticket that identifies the request. The leader stores the holder, and polls its host until the
 ticket is no longer in use.
 """
 

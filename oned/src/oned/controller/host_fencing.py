@@ -1,9 +1,7 @@
 """Fences hosts that have stopped answering, has their VMs restarted, and readmits the hosts.
 
-To *fence* a host is to power it off or cut it off from storage, by an order that another host runs.
-A *silent* host is one that the leader cannot connect to. The other servers are asked to try it
-first. An *objection* is a reason not to fence it yet, for example that one of them reaches it.
-Nothing runs while all hosts answer.
+The other servers are asked to try a silent host first. An *objection* is a reason not to fence it
+yet, for example that one of them reaches it. Nothing runs while all hosts answer.
 """
 
 from __future__ import annotations

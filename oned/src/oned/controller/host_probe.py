@@ -1,11 +1,7 @@
 """Tests SSH logins to hosts on every server, so that the servers can compare which ones they reach.
 
 The results keep the leader from fencing a host that only it cannot reach, and show which server is
-fit to lead. *Peers* are the other servers, and *facts* are what each sends them: its results,
-questions and answers. A *session* is a login that is kept open to notice a failure quickly.
-``oned.fitness.hosts`` schedules the logins and evaluates them.
-
-A *question* asks the peers to try a login to one host, and an *answer* gives the outcome.
+fit to lead. ``oned.fitness.hosts`` schedules the logins and evaluates them.
 """
 
 from __future__ import annotations

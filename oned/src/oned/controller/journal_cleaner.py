@@ -1,7 +1,4 @@
-"""Lets the hosts delete the journals of terminated VMs and deleted images.
-
-A *journal* is a host's record of the orders that it has run for one object.
-"""
+"""Lets the hosts delete the journals of terminated VMs and deleted images."""
 
 from __future__ import annotations
 

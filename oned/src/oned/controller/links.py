@@ -1,7 +1,7 @@
 """Keeps the leader's one connection to each host, shared by its orders, queries and reports.
 
-A *link* is one attempt to connect, and the connection that results. A *target* is a host's name and
-its driver.
+A *host link* is one attempt to connect, and the connection that results. A *link target* is a
+host's name and its driver.
 
 A new leader's first logins to hosts wait in a rate-limited *login queue*, unless they are urgent.
 """

@@ -1,6 +1,6 @@
 """Polls the enabled marketplaces for their apps or their free space.
 
-A *round* is one such poll. Nothing else contacts a marketplace from a server.
+A *market round* is one such poll. Nothing else contacts a marketplace from a server.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
 """Receives the monitoring reports of hosts, and measures the space of datastores.
 
-Reports are kept in memory, and only changes are written to the database. A *lost* host is one that
-cannot be reached. A *halted* VM is RUNNING, but its domain is paused, sleeping or crashed.
-
-An *order* is a stored action for a host, such as a boot. It is *open* until its result is
-committed, and then *closed*.
+Reports are kept in memory, and only changes are written to the database. A *lost host* is one that
+cannot be reached.
 """
 
 from __future__ import annotations

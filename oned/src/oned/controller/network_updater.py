@@ -1,7 +1,7 @@
 """Applies the changes of virtual networks to the VMs that use them.
 
-A *sweep* goes through a changed network's VMs and gives each a *mark*: a row with the status of its
-update. Both are in tables, so the next leader continues the work.
+A *network sweep* goes through a changed network's VMs and gives each an *update mark*: a row with
+the status of its update. Both are in tables, so the next leader continues the work.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Commits the results of orders. Results for VMs that arrive together share a log entry.
 
-An *order* is a stored action for a host, such as a boot. Committing its result *closes* it.
+Committing an order's result *closes* it.
 """
 
 from __future__ import annotations

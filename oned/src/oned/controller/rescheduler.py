@@ -1,6 +1,6 @@
 """Migrates the VMs whose RESCHED flag is set to other hosts.
 
-Each such VM has a *mark*, a row in a table, so the next leader continues.
+Each such VM has a *reschedule mark*, a row in a table, so the next leader continues.
 """
 
 from __future__ import annotations

@@ -2,9 +2,6 @@
 
 A *visit* is one attempt to run the due actions of a VM or job, whose ID is ``oid``. Visits are
 planned in memory. Only the tables say whether an action has run.
-
-The *zone's time* normally equals the servers' wall clocks, but does not follow a sudden jump of
-them immediately.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Chooses hosts for pending VMs, and deploys them.
 
-A new VM may first be held in a scheduling *window*, which collects VMs for a configured time. VMs
-that fit nowhere are retried after changes, in one *pass* for each owner. A *backlog* is a queue of
-VMs that is fair between owners. A *screening* evaluates a VM's requirements and ranks, in slices.
+A new VM may first be held in a *scheduling window*, which collects VMs for a configured time. VMs
+that fit nowhere are retried after changes, in one *pass* for each owner. A *scheduling backlog* is
+a queue of VMs that is fair between owners.
 """
 
 from __future__ import annotations

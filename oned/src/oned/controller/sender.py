@@ -1,7 +1,6 @@
 """Resends each open order until its host returns a result, and commits that result.
 
-An *order* is one stored action for a host, such as a boot. It is *open* until its result is
-committed. Its ``Progress`` is the in-memory status that users see.
+An order's ``Progress`` is the in-memory status that users see.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Limits the concurrent work on a host, and shares it fairly between users.
 
-Each piece of work holds a *slot* of a *pool*. A key, such as the host, selects the pool.
+Each piece of work holds a *work slot* of a pool. A key, such as the host, selects the pool.
 """
 
 from __future__ import annotations

@@ -1,12 +1,10 @@
-"""Asks each host before its first use whether this zone may use it, and leaves *marks* on it.
+"""Asks each host before its first use whether this zone may use it, and leaves marks on it.
 
 A host is a *witness* of two facts, which ``oned.resources.zone.restores.testimony`` reads:
 
 - whether another leader is connected to it. A restored or copied zone must know that.
-- the last mark, a position in the zone's log. After a *cold start*, in which all servers were down,
-  a mark beyond the log proves a *revert*: the zone's data was rolled back.
-
-An *order* is an action for a host, such as starting a VM.
+- the last mark, a position in the zone's log. After a cold start, in which all servers were down, a
+  mark beyond the log proves a revert: the zone's data was rolled back.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
 """Connects a zone's leader with the other zones of its federation.
 
-The zones of a federation share users, groups, ACL rules, VDCs and marketplaces. The *master* zone
-changes these *shared rows*, and appends a *record* to the federation's log for each change. The
-*slaves* pull the records, and forward their shared writes to the master. An *epoch* is a period in
-which one zone is the master. A *succession* is a zone's new certificate, signed with its former
-key. This package does the I/O; the logic is in ``oned.resources.federation``.
+The zones of a federation share users, groups, ACL rules, VDCs and marketplaces. The master zone
+changes these shared rows, and appends a record to the federation's log for each change. The slaves
+pull the records, and forward their shared writes to the master. This package does the I/O; the
+logic is in ``oned.resources.federation``.
 
 - ``federation``: starts the leader's loops; begin here
 - ``master``: answers the requests of other zones

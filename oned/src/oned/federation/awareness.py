@@ -1,7 +1,6 @@
 """Tracks which zones of a federation know each member's new certificate.
 
-A *succession* is a zone's new certificate, signed with its former key. The state is only in memory:
-a new leader rebuilds it by probing the other zones.
+The state is only in memory: a new leader rebuilds it by probing the other zones.
 """
 
 from __future__ import annotations

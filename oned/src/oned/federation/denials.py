@@ -1,8 +1,4 @@
-"""Delivers this zone's denials to the federation's master, which may be this zone by now.
-
-A *denial* is a user's lockout or a revoked token that this zone has stored locally, because the
-master could not apply it at the time.
-"""
+"""Delivers this zone's denials to the federation's master, which may be this zone by now."""
 
 from __future__ import annotations
 

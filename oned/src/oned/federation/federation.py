@@ -1,8 +1,7 @@
 """Runs the loops that a zone's role in its federation needs, while this server leads.
 
-An *epoch* is a period in which one zone is the master. A *probe* exchanges epochs, addresses,
-expulsions and *successions* (signed replacements of certificates) with another zone. A *shared
-write* changes rows that all zones have, such as users.
+A *federation probe* exchanges epochs, addresses, expulsions and successions (signed replacements of
+certificates) with another zone. A *shared write* changes rows that all zones have, such as users.
 """
 
 from __future__ import annotations

@@ -2,8 +2,7 @@
 
 The client gets its answer once the change has been replicated back. A call is sent again only if
 the reply says that it did not run. If the master cannot take a call that only revokes access, this
-zone stores it as a *denial*, which takes effect here and is delivered later. An *epoch* names the
-current master.
+zone stores it as a denial, which takes effect here and is delivered later.
 """
 
 from __future__ import annotations

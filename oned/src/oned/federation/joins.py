@@ -1,8 +1,8 @@
 """Runs both sides of the exchange in which a zone joins a federation.
 
-The new zone sends an *inquiry*, a dry run that returns an overview of the master's shared objects.
-From that it makes a *plan* for its own *accounts* (users and groups). Then it sends its
-*application*, becomes a slave, and carries out the plan.
+The new zone sends an inquiry, a dry run that returns an overview of the master's shared objects.
+From that it makes a plan for its own accounts (users and groups). Then it sends its application,
+becomes a slave, and carries out the plan.
 
 Each step can be retried. Nothing changes in either zone before the application.
 """

@@ -1,11 +1,8 @@
 """Answers the requests of the other zones in a federation.
 
-An *epoch* is a period in which one zone is the master. A zone that is not the master of a request's
-epoch replies with its own epoch. A *pull* asks for the log records after a slave's *cursor*, and
-with a *scan* position also for pages of a snapshot. A *probe* exchanges epochs, addresses,
-certificates and the list of expelled zones. With a *survey*, a master that was restored from a
-backup asks for a slave's rows. A zone's *level* is the version of the federation's protocol that it
-supports.
+A zone that is not the master of a request's epoch replies with its own epoch. A *pull* asks for the
+log records after a slave's *federation cursor*, and with a *scan* position also for pages of a
+snapshot. With a survey, a master that was restored from a backup asks for a slave's rows.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Calls the other zones of a federation, and stores the epochs and keys that they report.
 
-An *epoch* is a period in which one zone is the master. A *succession* is a zone's new certificate,
-signed with its former key. A zone *refuses* this one if either does not trust the other's
-certificate.
+A zone refuses this one if either does not trust the other's certificate.
 """
 
 from __future__ import annotations

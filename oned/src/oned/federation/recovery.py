@@ -1,7 +1,7 @@
 """Brings a federation's master up to date from its slaves, after it was restored.
 
-A *survey* asks each zone for its *epoch*, which names the master, and for the version of its shared
-rows. ``Findings`` has the result. The master then copies the differing rows from the *source*, the
+A survey asks each zone for its epoch, which names the master, and for the version of its shared
+rows. ``Findings`` has the result. The master then copies the differing rows from the source, the
 slave with the newest ones.
 """
 

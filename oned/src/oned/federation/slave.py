@@ -1,8 +1,4 @@
-"""Replicates the federation's shared rows from the master into this slave zone.
-
-A *pull* asks the master for the log records after this zone's *cursor*, or for the next pages of a
-snapshot.
-"""
+"""Replicates the federation's shared rows from the master into this slave zone."""
 
 from __future__ import annotations
 

@@ -3,13 +3,13 @@
 The package is pure: it does no I/O. Raft never depends on it. ``oned.node.fitness`` runs it, and
 ``oned.server.probes`` examines the machine. Its terms:
 
-- A *standing problem* is a condition that is listed for as long as it lasts.
-- An *impairment* is a standing problem that makes a server less *fit* to lead, such as a wrong
-  clock. Only impairments cause an *automatic transfer* of leadership, and not those with the lowest
-  severity, *notice*.
-- A *probe* checks one aspect of a server. It shares *facts* with the same probe on the other
-  servers, and returns a *finding* for each problem that it detects.
-- The *zone's time* is the wall-clock time on which the servers agree.
+- A standing problem is a condition that is listed for as long as it lasts.
+- An impairment is a standing problem that makes a server less fit to lead, such as a wrong clock.
+  Only impairments cause an *automatic transfer* of leadership, and not those with the lowest
+  severity, notice.
+- A *fitness probe* checks one aspect of a server. It shares *probe facts* with the same probe on
+  the other servers, and returns a *probe finding* for each problem that it detects.
+- The zone's time is the wall-clock time on which the servers agree.
 
 Begin with ``impairments``, ``probe`` and ``choice``.
 

@@ -1,7 +1,6 @@
 """Decides whether the leader transfers leadership, to whom, and who campaigns last.
 
-A server's *findings* are its current impairments: faults that make it less fit to lead, such as a
-wrong clock. A *rival* is another voter, and so a possible successor.
+A *rival* is another voter, and so a possible successor.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
-"""Compares the servers' wall clocks, and computes the *zone's time*, on which they agree.
+"""Compares the servers' wall clocks, and computes the zone's time, on which they agree.
 
-A clock is represented by its *base*: its time minus this server's monotonic clock. A *leap* is a
-jump of more than ``JUMP_SECONDS``. After a leap, work that deletes by date is *held* (suspended). A
-server's *belief* is its estimate of the zone's time, and a ``Memory`` is the belief in a form that
-can be saved and sent. ``oned.fitness.zone_time`` decides which jumps the belief follows. See
-docs/explanation/clocks.md.
+A clock is represented by its base: its time minus this server's monotonic clock. After a leap, work
+that deletes by date is held (suspended). A server's *belief* is its estimate of the zone's time,
+and a ``Memory`` is the belief in a form that can be saved and sent. ``oned.fitness.zone_time``
+decides which jumps the belief follows. See docs/explanation/clocks.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Finds standing problems in a server's ``/status``: see docs/reference/admin-api.md.
 
-A *standing problem* is a condition that is listed for as long as it lasts. Each ``of_x`` function
-yields a ``Finding`` for each such problem in one part of the status.
+Each ``of_x`` function yields a ``Finding`` for each standing problem in one part of the status.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Checks that a floating IP works: that the leader has it, and that the API answers there.
 
-In each *round*, every server *asks* on its interface who has the address, as with an ARP request.
-The holder's kernel answers. The questions are broadcasts, so they also show which servers reach
-each other, even on interfaces without an address. Servers share their observations as a ``View``,
-and each reports only its own impairment: a fault that makes it less fit to lead.
+In each *address round*, every server *asks* on its interface who has the address, as with an ARP
+request. The holder's kernel answers. The questions are broadcasts, so they also show which servers
+reach each other, even on interfaces without an address. Servers share their observations as a
+``View``, and each reports only its own impairment: a fault that makes it less fit to lead.
 
 Silence alone proves nothing, because a server may be in a routed site or in a network without ARP.
 It counts only where there is evidence that an answer is due.

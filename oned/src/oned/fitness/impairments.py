@@ -1,4 +1,4 @@
-"""Declares all *impairments*: faults that make a running server less fit to lead.
+"""Declares all impairments: faults that make a running server less fit to lead.
 
 An impaired leader automatically transfers leadership to a fitter server. Status, metrics, the
 console, conditions and the manual all come from this list.

@@ -1,7 +1,7 @@
 """Builds the list of standing problems, the zone's current faults, from the servers' reports.
 
-A *view* is one server's ``Overview`` of all members. A ``Concern`` is one entry of the list. An
-*impairment* is a fault that makes a server less fit to lead.
+A *fitness view* is one server's ``Overview`` of all members. A ``Concern`` is one entry of the
+list.
 """
 
 from __future__ import annotations

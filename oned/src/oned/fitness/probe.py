@@ -1,6 +1,6 @@
-"""Defines the base class of *probes*, the checks that a server runs on itself.
+"""Defines the base class of probes, the checks that a server runs on itself.
 
-A probe returns a ``Finding`` for each problem that it detects. It may exchange *facts*, its
+A probe returns a ``Finding`` for each problem that it detects. It may exchange facts, its
 measurements, with the same probe on the other servers.
 """
 

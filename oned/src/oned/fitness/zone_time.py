@@ -1,10 +1,9 @@
 """Decides which movements of the clocks the zone's time follows: see docs/explanation/clocks.md.
 
-The *zone's time* is the wall-clock time on which the servers agree, and a ``Belief`` is one
-server's estimate of it. A time is kept as its *base*: that time minus this server's monotonic
-clock, ``now``. A base stays the same while time passes, so a *step* of the clocks shows
-immediately. A step of more than ``JUMP_SECONDS`` is a *leap*. A step forward is plausible after a
-*stop*, during which the zone did not run, or as a short *pause* of the machines.
+A ``Belief`` is one server's estimate of the zone's time. A time is kept as its base: that time
+minus this server's monotonic clock, ``now``. A base stays the same while time passes, so a step of
+the clocks shows immediately. A step of more than ``JUMP_SECONDS`` is a leap. A step forward is
+plausible after a *stop*, during which the zone did not run, or as a short *pause* of the machines.
 """
 
 from __future__ import annotations

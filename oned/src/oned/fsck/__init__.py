@@ -1,7 +1,7 @@
 """Checks that the tables of a zone agree with each other, and works out repairs.
 
-The objects' own *bodies*, their stored XML, count as the truth. Everything that is derived from
-them is computed again and compared. A check changes nothing: it yields a *finding* for each
+The objects' own bodies, their stored XML, count as the truth. Everything that is derived from them
+is computed again and compared. A check changes nothing: it yields an *fsck finding* for each
 inconsistency, with *fixes* if the correct value is known.
 
 This package reads rows and XML itself, and imports nothing from ``oned.resources``, so that a

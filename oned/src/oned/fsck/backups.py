@@ -1,7 +1,4 @@
-"""Checks that VMs, their backups, backup jobs and the queue of backups agree.
-
-A *finding* describes an inconsistency, and may carry *fixes* for the caller to apply.
-"""
+"""Checks that VMs, their backups, backup jobs and the queue of backups agree."""
 
 from __future__ import annotations
 

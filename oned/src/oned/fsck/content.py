@@ -1,11 +1,9 @@
 """Loads a zone's objects for the checks, and compares tables with their expected rows.
 
-A ``Finding`` describes an inconsistency and its fixes. A *guard* is a precondition of a repair,
-which is applied only if certain rows are still as the check saw them.
+A ``Finding`` describes an inconsistency and its fixes. A *repair guard* is a precondition of a
+repair, which is applied only if certain rows are still as the check saw them.
 
-A *derived* table is one whose rows can be computed from the objects. A *pool* is the table of one
-kind of object. The zone's *level* is a version number that determines which features and stored
-formats it may use.
+A *derived table* is one whose rows can be computed from the objects.
 """
 
 # ruff: noqa: S608  # names of tables and columns come from the schema

@@ -1,6 +1,6 @@
 """Checks what is booked on hosts: VMs, capacity, dedicated resources and VNC ports.
 
-The expected values come from *placements*, the rows that record what a VM occupies on a host.
+The expected values come from placements, the rows that record what a VM occupies on a host.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Compares the leases of each address range with the NICs and reservations that hold them.
 
-A lease's *holder* is a VM, a virtual router, a reservation (a network cut out of another) or an
-administrator's hold. It is stored as one integer, its *code*. In a *shared* range, an address may
-have several holders.
+A lease's holder is stored as one integer, its *holder code*.
 """
 
 from __future__ import annotations

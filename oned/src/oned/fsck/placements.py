@@ -1,7 +1,7 @@
 """Reads the placements of VMs, and checks them against the VMs.
 
-A *placement* is a row that records what a VM occupies on a host and datastore. Its role is *home*
-where the VM is, *target* where it is moving to, or *retired* where it has yet to be cleaned up.
+A placement's role is home where the VM is, target where it is moving to, or retired where it has
+yet to be cleaned up.
 """
 
 from __future__ import annotations

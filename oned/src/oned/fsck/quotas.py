@@ -1,7 +1,7 @@
 """Counts what each user and group uses, and compares it with the usage in their quotas.
 
-A *metric* identifies one usage counter: the kind of quota, the ID of its object or cluster, and the
-name of the limit, such as ("DATASTORE", "1", "SIZE").
+A *usage metric* identifies one usage counter: the kind of quota, the ID of its object or cluster,
+and the name of the limit, such as ("DATASTORE", "1", "SIZE").
 """
 
 from __future__ import annotations

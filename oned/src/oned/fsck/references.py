@@ -1,7 +1,7 @@
 """Checks that objects refer only to objects that exist, and that those list them in return.
 
-A ``Link`` describes one such relation. For example, an image (the *source*) names its datastore
-(the *target*), which must list the image.
+A ``Link`` describes one such relation. For example, an image (the source) names its datastore (the
+target), which must list the image.
 """
 
 from __future__ import annotations

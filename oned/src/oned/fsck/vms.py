@@ -1,7 +1,4 @@
-"""Checks the rows that belong to a VM: operation, history, groups and abridged XML for lists.
-
-An *operation* is the stored progress of a life cycle action, such as a migration.
-"""
+"""Checks the rows that belong to a VM: operation, history, groups and abridged XML for lists."""
 
 from __future__ import annotations
 

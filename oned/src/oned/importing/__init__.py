@@ -1,9 +1,9 @@
 """Converts an OpenNebula database into a zone, for ``onedb import``.
 
-The source's rows are first *staged*: copied into a temporary SQLite file. The *steps* then convert
-each object's *body* (its XML) into a *scratch* database with this server's schema. Each problem
-becomes a *finding* in the report: an error, which blocks the import; an *unsupported* object, which
-can at most be imported read-only; or a note.
+The source's rows are first staged: copied into a temporary SQLite file. The *import steps* then
+convert each object's body (its XML) into a *scratch* database with this server's schema. Each
+problem becomes an *import finding* in the report: an error, which blocks the import; an
+*unsupported* object, which can at most be imported read-only; or a note.
 
 Begin with ``conversion``, which runs an import. A dry run is the same conversion, whose result is
 discarded.

@@ -1,7 +1,4 @@
-"""Runs an import of an OpenNebula database, and produces a report and a converted database.
-
-The source's rows are first *staged*: copied into a temporary SQLite file.
-"""
+"""Runs an import of an OpenNebula database, and produces a report and a converted database."""
 
 from __future__ import annotations
 

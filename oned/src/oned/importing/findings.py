@@ -1,4 +1,4 @@
-"""The *findings* of an import, each a problem with its remedy, and the report that lists them."""
+"""The findings of an import, each a problem with its remedy, and the report that lists them."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """The state that the steps of an import share: the source, the target database and the findings.
 
-A *finding* reports a ``problem``, and the ``action`` that the administrator should take. *Held*
-objects are kept in memory for later steps. A *branch* is a copy of the workspace that collects its
-results instead of writing them, so that it can run in another process.
+A finding reports a ``problem``, and the ``action`` that the administrator should take. Held objects
+are kept in memory for later steps. A *workspace branch* is a copy of the workspace that collects
+its results instead of writing them, so that it can run in another process.
 """
 
 from __future__ import annotations

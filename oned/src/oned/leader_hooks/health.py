@@ -1,7 +1,7 @@
 """Tracks whether the leader hook keeps failing, from the attempts that ``runner`` reports.
 
-A *resident* hook runs inside the daemon for as long as the server leads. A *rehearsal* is a dry
-run, which may find the *cause* of a failure. A *verdict* is the message about a failing hook.
+A resident hook runs inside the daemon for as long as the server leads. A rehearsal may find the
+*cause* of a failure. A *hook verdict* is the message about a failing hook.
 """
 
 from __future__ import annotations

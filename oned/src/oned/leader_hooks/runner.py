@@ -5,7 +5,7 @@ nor make a server step down. OpenNebula starts each hook in a detached thread, s
 old role may finish last. Here, the older hook has exited or been killed before the newer one
 starts.
 
-A hook is an executable, or *resident*: it runs inside the daemon. An ``Occasion`` is the role and
+A hook is an executable, or resident: it runs inside the daemon. An ``Occasion`` is the role and
 term for which it runs.
 """
 

@@ -1,6 +1,6 @@
 """Keeps evidence in Kubernetes that shows if the volumes of all servers were rolled back.
 
-The *mark* is an annotation with a committed Raft index on the leader's EndpointSlice.
+The *EndpointSlice mark* is an annotation with a committed Raft index on the leader's EndpointSlice.
 ``oned.server.reverts`` compares it with the log.
 """
 

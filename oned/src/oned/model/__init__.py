@@ -1,9 +1,8 @@
 """The building blocks of resources. Pure: no I/O, clock or randomness.
 
-A *resource* is a kind of API object, such as images. Its objects are stored as XML *bodies* in a
-table, its *pool*. A *decision* is one run of a method's handler: it reads through a ``Call``, and
-writes to a ``Draft``. The zone's *level* is a version number that determines which features and
-stored formats it may use.
+A *resource* is a kind of API object, such as images. Its objects are stored as XML bodies in a
+table, its pool. A decision is one run of a method's handler: it reads through a ``Call``, and
+writes to a ``Draft``.
 
 Begin reading at ``calls.call`` and ``pools.objects``.
 

@@ -1,11 +1,6 @@
 """Stores a restored zone's progress in comparing its database with what its hosts really run.
 
-A *source* is a host or shared datastore that has yet to be compared. It is *awaited* unless it was
-fenced, given up by an administrator, or added after the restore. A VM's *standing* is its result so
-far: CONFIRMED if it matches the database. A VM's *record* is the description of it that is kept on
-its host or datastore. While the comparison is *open*, calls that could collide with an unknown VM
-wait or are refused. A *draft* collects the writes of one API call, which are committed later as one
-transaction.
+While the comparison is open, calls that could collide with an unknown VM wait or are refused.
 
 ``oned.resources.zone.restores`` does the comparing. The rows are written at every zone level,
 because a backup may be of any: a server that does not know them ignores them.

@@ -1,4 +1,4 @@
-"""Records *leaps*: periods in which the zone's clocks were slow, until they were set forward.
+"""Records leaps: periods in which the zone's clocks were slow, until they were set forward.
 
 A leap is *undone* if the clocks were later set back again. Timestamps from a leap are not
 rewritten. Billing and retention convert them on reading.

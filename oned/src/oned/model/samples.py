@@ -1,8 +1,7 @@
 """Holds the monitoring samples of hosts and VMs.
 
 Every server keeps them outside the Raft log, and no replicated change depends on them. An object's
-*current* sample is its latest, held in memory. *Saved* samples are on disk. An argument ``kind`` is
-``HOST`` or ``VM``.
+*current* sample is its latest, held in memory. An argument ``kind`` is ``HOST`` or ``VM``.
 """
 
 from __future__ import annotations

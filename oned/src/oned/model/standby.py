@@ -1,7 +1,7 @@
 """Stores the state of a standby zone, and of a primary that has handed over to one.
 
-A *standby* replays the changes that its *primary* zone writes to an archive, until it is *promoted*
-to take over. In a *handover*, the primary stops accepting changes first, so that none is lost.
+A standby replays the changes that its primary zone writes to an archive, until it is *promoted* to
+take over. In a handover, the primary stops accepting changes first, so that none is lost.
 
 Both zones are inactive copies (``oned.model.activation``), and also read-only: a write would make
 the standby differ from its primary, or be lost with the primary.

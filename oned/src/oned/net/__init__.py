@@ -1,6 +1,6 @@
 """Provides the networking code that a server's ports and outgoing connections share.
 
-Clients use a server's *API port*. The other servers of its zone, its *peers*, use the *peer port*,
+Clients use a server's *API port*. The other servers of its zone, its peers, use the *peer port*,
 with mutual TLS. Begin with ``listener`` for connections, or ``tls`` for certificates.
 
 - ``listener`` accepts and limits connections, and ``protocols`` tells TLS from plain HTTP

@@ -2,8 +2,9 @@
 
 A client that has closed its socket looks like one that has only half-closed it and still waits for
 the response: both have sent a FIN. They differ once data arrives, which a closed socket answers
-with a reset. So such a client gets a *probe*: the next byte of its response, ahead of time. Every
-response begins with the same bytes, so a client that waits receives exactly what it would have.
+with a reset. So such a client gets a *disconnect probe*: the next byte of its response, ahead of
+time. Every response begins with the same bytes, so a client that waits receives exactly what it
+would have.
 
 Slow requests are polled, because the event loop does not watch a socket after its FIN, or while
 reading is paused. A quick request only costs an entry in a dictionary.

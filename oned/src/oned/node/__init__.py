@@ -3,12 +3,10 @@
 Begin with ``node``, which creates and wires the parts, and ``driver``, which runs them. No part
 imports either.
 
-The *core* is the Raft state machine of ``oned.raft``, which does no I/O. In a *step*, the driver
-gives the core its input, sends its messages and starts its next database write. A *link* is one
-connection to a peer, and ``Hello`` is its handshake. A *disk ID* is the random identity of one
-server's database. A *history* identifies a zone's data, and changes when the zone is rebuilt. The
-*zone level* is the version of the stored formats. A leader *adopts* a server by assigning it its
-server ID.
+The *core* is the Raft state machine of ``oned.raft``, which does no I/O. In a *driver step*, the
+driver gives the core its input, sends its messages and starts its next database write. A *peer
+link* is one connection to a peer, and ``Hello`` is its handshake. A *disk ID* is the random
+identity of one server's database. A leader adopts a server by assigning it its server ID.
 
 - shared state and scheduling: ``replica``, ``server_status``, ``settings``, ``steps``, ``runtime``
 - peers: ``transport``, ``connections``, ``peer_handler``, ``mailbox``, ``sample_channel``,

@@ -1,7 +1,6 @@
 """Applies the leader's ``Adopt`` frame, which assigns a server ID or discards foreign data.
 
-Data is *foreign* if the leader does not accept it as the zone's: see ``lineage``. A *history*
-identifies a zone's data, and changes when the zone is rebuilt.
+Data is foreign if the leader does not accept it as the zone's: see ``lineage``.
 """
 
 from __future__ import annotations

@@ -8,9 +8,9 @@ one server at a time. If no majority agrees, all servers keep running and report
 Only peers that announce ``digests`` in their handshake are asked. Others would close the
 connection.
 
-A *range* is a span of keys in one table. A *verdict* is the leader's message with the *mismatch
-report*, a text that each server keeps in ``disagreement``. It may also name a server that must
-replace its database.
+A *range* is a span of keys in one table. A *corruption verdict* is the leader's message with the
+*mismatch report*, a text that each server keeps in ``disagreement``. It may also name a server that
+must replace its database.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Detects a slow or stuck disk, and acts on the rules of ``oned.fitness.stalls``.
 
-A *wait* is a sync or other disk work in progress that blocks this server's writes. The *core* is
+A *disk wait* is a sync or other disk work in progress that blocks this server's writes. The core is
 the Raft state machine, which extends its timeouts while disks are slow.
 """
 

@@ -1,7 +1,7 @@
 """Drives ``raft``: feeds it time, messages and proposals, and carries out its output.
 
-The *core* is that Raft state machine, which does no I/O. A *step* is one iteration of this work,
-and a *write* is one database transaction that the core asks for.
+A step is one iteration of this work, and a *write* is one database transaction that the core asks
+for.
 """
 
 from __future__ import annotations

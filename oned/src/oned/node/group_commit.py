@@ -2,9 +2,8 @@
 
 The commit runs on the event loop, because it is fast. The sync runs in the writer thread.
 
-A *disk wait* is a note in the server's status that disk work is in progress; it is used to detect a
-stuck disk. A *purge* deletes old records of the Raft log. A *step* is one iteration of the Raft
-driver.
+Each disk wait is noted in the server's status, so that a stuck disk is detected. A *log purge*
+deletes old records of the Raft log.
 """
 
 from __future__ import annotations

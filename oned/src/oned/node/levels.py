@@ -1,6 +1,6 @@
 """Raises the zone's level once all members support the new one.
 
-The *level* is the version of the stored formats: see ``oned.model.tables.levels``.
+The level is the version of the stored formats: see ``oned.model.tables.levels``.
 """
 
 from __future__ import annotations

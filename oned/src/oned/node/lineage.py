@@ -1,13 +1,12 @@
 """Verifies that a peer's database belongs to this zone, and has all that it acknowledged.
 
-A *disk* is a server's database, identified by a random ID. A *position* is a term and a log index;
-a server has *promised* one if its disk must never fall behind it. A *run* lasts from one start of
-the Raft core to the next.
+A position is a term and a log index; a server has *promised* one if its disk must never fall behind
+it. A *Raft run* lasts from one start of the Raft core to the next.
 
 In the handshake, each server reports its own disk's state and the last state it saw of the peer's.
 Both sides check these before any vote or append counts. A peer is refused if its data
 
-- has another *history*: its zone was rebuilt without it, or it never belonged to this zone;
+- has another history: its zone was rebuilt without it, or it never belonged to this zone;
 - has *diverged*: it has applied an entry that the zone does not have;
 - was *rolled back*: it has less than before, and so has lost votes and acknowledgements.
 

@@ -12,8 +12,7 @@ its log, so the leader
 A newly added server starts at step 2. No progress is stored: each pass starts from the
 configuration and the peers' handshakes.
 
-A *disk* is a server's database, identified by a random ID. A peer is *refused* if its data does not
-belong to this zone or was rolled back: see ``lineage``.
+A peer is *refused* if its data does not belong to this zone or was rolled back: see ``lineage``.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Delays the answers to calls until their changes have reached the *mirror*, a copy in MySQL.
+"""Delays the answers to calls until their changes have reached the mirror, a copy in MySQL.
 
 If that takes longer than ``WAIT_SECONDS``, the mirror is marked as *behind*, and no caller waits
 for it until it has caught up. Only callers wait here. Raft, its peers and the measurements of the

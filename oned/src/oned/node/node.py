@@ -2,8 +2,7 @@
 
 Everything here runs on the event loop.
 
-A *node* is one server's Raft state machine (the *core*), with its database and peer connections.
-The zone's *level* is the version of its stored formats.
+A *Raft node* is one server's Raft state machine (the core), with its database and peer connections.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Handles the events of the peer port: handshakes, frames, snapshots and lost connections.
 
-A *link* is one connection to a peer. The *lineage* check verifies that a server's database belongs
-to this zone, and has lost nothing that it acknowledged.
+The *lineage* check verifies that a server's database belongs to this zone, and has lost nothing
+that it acknowledged.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Tracks linearizable reads until they can be served.
 
 On a leader, a read waits until a quorum has answered a round of heartbeats. On a follower, an
-*index read* waits until the leader's commit index is applied locally. A *ticket* identifies the
-request for that index, which several reads may share.
+*index read* waits until the leader's commit index is applied locally. A *read ticket* identifies
+the request for that index, which several reads may share.
 """
 
 from __future__ import annotations

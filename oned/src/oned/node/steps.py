@@ -1,6 +1,6 @@
 """Schedules a node's steps and background tasks on the event loop.
 
-A *step* feeds the Raft core its input, and carries out its output: see ``driver``.
+A step feeds the Raft core its input, and carries out its output: see ``driver``.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Raft's elections: terms, campaigns and votes (paper, 5.2 and 5.4.1).
 
-A follower *promises* its leader not to vote for another server for a while. The leader's *lease*,
+A follower promises its leader not to vote for another server for a while. The leader's lease,
 during which it serves reads by itself, rests on these promises.
 """
 

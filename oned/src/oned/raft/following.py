@@ -1,8 +1,7 @@
 """The follower's side of Raft: appending entries, replying, and requesting read indexes.
 
-The leader numbers its heartbeats in *rounds*. With each round, a follower *promises* not to vote
-for another server during the leader's *lease*. A *read index* is a commit index that the follower
-must apply before it serves a read.
+With each round, a follower promises not to vote for another server during the leader's lease. A
+*read index* is a commit index that the follower must apply before it serves a read.
 """
 
 from __future__ import annotations

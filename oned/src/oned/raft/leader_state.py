@@ -3,8 +3,7 @@
 It is created when an election is won and discarded when leadership ends, so nothing can leak from
 one term into the next.
 
-Heartbeats are numbered in *rounds*. A round that a quorum answers renews the *lease*: the time in
-which no other leader can be elected. A *question* is a follower's request for a read index.
+A round that a quorum answers renews the lease: the time in which no other leader can be elected.
 """
 
 from __future__ import annotations

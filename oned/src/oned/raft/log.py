@@ -2,9 +2,6 @@
 
 1 … base │ base+1 … tail-1 │ tail … last
 compacted │ in storage only │ in memory (and in storage, once written)
-
-The *base* is the last compacted entry, whose index and term are still known. A *configuration* is
-the list of Raft members.
 """
 
 from __future__ import annotations

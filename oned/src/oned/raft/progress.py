@@ -1,8 +1,8 @@
 """A leader's view of one other server's log.
 
-The leader first *probes*: it sends one append request at a time, until it finds where the logs
-match. Then it pipelines requests. If the entries that the server lacks are compacted, it waits for
-a snapshot.
+The leader first probes: it sends one append request at a time, until it finds where the logs match.
+Then it pipelines requests. If the entries that the server lacks are compacted, it waits for a
+snapshot.
 """
 
 from __future__ import annotations

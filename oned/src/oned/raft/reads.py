@@ -1,6 +1,6 @@
 """Linearizable reads on a follower, with the read index protocol (dissertation, 6.4).
 
-The follower sends numbered *questions* to its leader, which answers each with an index once it has
+The follower sends numbered questions to its leader, which answers each with an index once it has
 confirmed that it led when the question arrived. When the follower has applied that index, its
 tables have everything that was acknowledged before the question was sent. That holds even if the
 leader changes afterwards.

@@ -1,10 +1,10 @@
 """The leader's side of Raft: heartbeats, replication, commits, followers' reads and transfers.
 
-Heartbeats are numbered in *rounds*. A round that a quorum answers proves that this server still led
-when the round began. Messages are sent by adding them to ``state.outbox``.
+A round that a quorum answers proves that this server still led when the round began. Messages are
+sent by adding them to ``state.outbox``.
 
 A new leader appends an empty entry, the *no-op*, and serves reads only after applying it. For a
-short time after a confirmed round, the *lease*, no other leader can be elected.
+short time after a confirmed round, the lease, no other leader can be elected.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The state of one server's Raft core. The other modules have the logic that changes it.
 
-A *solo* server runs alone, without elections. A server is *initialised* once its database holds the
-zone's data. A *configuration* is the list of members.
+A server is *initialised* once its database holds the zone's data.
 """
 
 from __future__ import annotations

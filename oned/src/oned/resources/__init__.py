@@ -6,8 +6,7 @@ new one adds its tables, counters and API methods without being listed anywhere.
 A method's handler gets a ``Call``, through which it reads the database, and collects its writes in
 a ``Draft``, which becomes one Raft log entry. To *refuse* a call is to raise ``Failure``; nothing
 is stored then. A function that returns ``Steps[T]`` is a generator: it yields the cost of each
-step, so that the server can pause it, and returns a ``T``. An *order* is a stored action that the
-leader sends to a host. The *zone level* numbers the stored formats that all servers support.
+step, so that the server can pause it, and returns a ``T``.
 
 Each of these modules and packages imports only those above it:
 
@@ -40,4 +39,11 @@ Three more span many of these resources:
 federation  how zones join a federation, and share its data
 handover    transfers all of a user's objects to another owner
 problems    finds the standing problems of single objects
+
+Terms:
+
+- A *cell* is a NUMA node of a guest, with the CPUs and memory of the host's node that back it.
+- A *backup survey* compares a datastore's files with the backup images, after the zone has been
+  restored.
+- ``call.effect`` is an action that the server carries out after the handler has returned.
 """

@@ -1,7 +1,6 @@
 """All methods, kinds of objects, tables and data migrations, discovered below this folder.
 
-A *model* is the class of one kind of object. The *zone level* is the version of the stored formats
-that all servers support. A model or method becomes available at a certain level.
+A model or method becomes available at a certain level.
 """
 
 from __future__ import annotations

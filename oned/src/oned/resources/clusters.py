@@ -1,7 +1,6 @@
 """Clusters: hosts, datastores and networks that belong together.
 
-A *member* is a datastore or network, which can be in several clusters. A *draft* collects the
-writes of one transaction.
+A *cluster member* is a datastore or network, which can be in several clusters.
 """
 
 from __future__ import annotations

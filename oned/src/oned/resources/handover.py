@@ -1,8 +1,4 @@
-"""Transfers all of a user's objects in one log entry, so that a refusal changes nothing.
-
-A *draft* collects the writes of one transaction. ``Steps[T]`` is a generator that the server can
-pause, and that returns a ``T``.
-"""
+"""Transfers all of a user's objects in one log entry, so that a refusal changes nothing."""
 
 from __future__ import annotations
 

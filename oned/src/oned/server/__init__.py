@@ -1,8 +1,6 @@
 """Starts and stops a server: checks its identity, and creates, joins or rebuilds its zone.
 
-A *zone* is the set of servers that replicate one database; a *solo* server runs without
-replication. A *rebuild* starts a zone again from one server's data or a backup. A zone from
-restored or copied data is a *copy*, and stays inactive while its *original* may still run.
+A zone from restored or copied data is a copy, and stays inactive while its original may still run.
 
 Begin with ``daemon``, which runs the process, and ``assembly``, which wires its parts together.
 

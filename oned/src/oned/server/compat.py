@@ -1,7 +1,4 @@
-"""Recognises an original zone that runs a release before 0.4, which has no ``/history``.
-
-The *original* is the zone from whose data this one was restored or copied.
-"""
+"""Recognises an original zone that runs a release before 0.4, which has no ``/history``."""
 
 from __future__ import annotations
 

@@ -1,12 +1,12 @@
 """Detects a database that was put here without a restore command: a copied file, or a MySQL dump.
 
-Such a database is marked as a *copy*. Its zone then changes nothing on hosts until it has checked
-that its *original*, the zone from which the data came, no longer runs. A *note*, the file
+Such a database is marked as a copy. Its zone then changes nothing on hosts until it has checked
+that its original, the zone from which the data came, no longer runs. A *home note*, the file
 ``<database>.home``, has the machine, inode and disk ID of the last run. This matters only for a
 server that leads alone, because the members of a larger zone reject each other's copies.
 
-A database that comes with its notes has *moved*, as its directory was copied or its machine has a
-new ID. It takes none of the precautions of a restore, unless something shows that it is outdated.
+A database that comes with its notes has moved, as its directory was copied or its machine has a new
+ID. It takes none of the precautions of a restore, unless something shows that it is outdated.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Runs the server's process until a signal or a failure.
 
-A *fenced* server stays out of its zone, and serves only the admin port. It is fenced by an
+A fenced server stays out of its zone, and serves only the admin port. It is fenced by an
 administrator's fence file, or while it may be a copy of a server that runs elsewhere.
 """
 

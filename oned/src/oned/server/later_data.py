@@ -1,8 +1,7 @@
 """Finds data of a restored zone that is newer than the point to which it was restored.
 
 Such *later copies* are archives, and databases that a restore has replaced. They show what happened
-after that point, such as new VMs, which is collected in a ``Future``. An archive has one *history*
-for each restore or rebuild of the zone.
+after that point, such as new VMs, which is collected in a ``Future``.
 """
 
 from __future__ import annotations

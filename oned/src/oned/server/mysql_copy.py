@@ -1,4 +1,4 @@
-"""Creates and checks a server's *mirror*: the copy of its SQLite database in a MySQL schema.
+"""Creates and checks a server's mirror: the copy of its SQLite database in a MySQL schema.
 
 Both the server's start and ``oned check`` use it.
 """

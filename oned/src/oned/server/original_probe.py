@@ -1,6 +1,5 @@
 """Implements the request with which a restored zone checks whether its original still runs.
 
-The *original* is the zone from which the data came, and a *history* is the ID of a zone's data.
 This module has the client and the handler. The request carries no credentials, because the
 original's addresses may belong to anyone by now.
 """

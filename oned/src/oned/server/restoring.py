@@ -1,10 +1,8 @@
-"""Restores a backup, or an archive up to a *target* point, to a server's database.
+"""Restores a backup, or an archive up to a target point, to a server's database.
 
-An archive consists of *base* snapshots and the log entries after them. The hosts may have VMs that
-are newer than the restored data. So a restore collects what later copies of the zone know, the
-*future*, and takes *precautions* against colliding with it, such as skipping IDs and holding back
-pending actions: see ``oned.resources.zone.restores``. A *standby* is an inactive zone that keeps
-replaying the archive of another, its *primary*.
+The hosts may have VMs that are newer than the restored data. So a restore collects what later
+copies of the zone know, the *future*, and takes precautions against colliding with it, such as
+skipping IDs and holding back pending actions: see ``oned.resources.zone.restores``.
 """
 
 from __future__ import annotations

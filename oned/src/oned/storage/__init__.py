@@ -3,9 +3,8 @@
 Begin with ``store``, the only writer of the SQLite file. The storage of VMs' disks is not here.
 
 An *entry* of the Raft log holds SQL statements, and is *applied* by running them on the tables. The
-log's *base* is the index before its first stored entry. A *disk ID* is the random identity of one
-database. The *zone level* is the version of the stored formats. A *snapshot* is a file with the
-replicated tables at one index. The *mirror* is an optional copy of those tables in MySQL.
+*log base* is the index before the log's first stored entry. A snapshot is a file with the
+replicated tables at one index. The *MySQL mirror* is an optional copy of those tables in MySQL.
 
 - the store: ``store``, ``reading``, ``writing``, ``applying``, ``purging``, ``replacing``,
   ``recent_rows``, ``log_outline``, ``credentials``
@@ -17,4 +16,6 @@ replicated tables at one index. The *mirror* is an optional copy of those tables
 - MySQL: ``backends``, ``mirror`` and the ``mirror_*`` modules, ``mysql``, ``mysql_login``,
   ``literals``
 - other files of a server: ``clock_file``, ``sample_file``
+
+A *mirror step* is the SQL of one applied Raft log entry.
 """

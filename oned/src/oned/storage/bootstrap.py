@@ -1,7 +1,6 @@
 """Builds the SQL for the initial data of a new zone, of each zone level, and of a rebuilt zone.
 
-A *level* is a version of the stored formats, and may add tables and default objects. Nothing here
-writes to the database.
+Nothing here writes to the database.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Encrypts the credentials in a change before it enters the log, and decrypts them in reads.
 
-So the log, the tables, backups and MySQL hold only *markers* (see ``at_rest``), while all other
-code sees clear text. The cipher is AES-256-SIV, with a key derived from ``one_key``. It is
+So the log, the tables, backups and MySQL hold only markers (see ``at_rest``), while all other code
+sees clear text. The cipher is AES-256-SIV, with a key derived from ``one_key``. It is
 deterministic: equal credentials have equal markers.
 
 Reads decrypt a marker wherever it is. So that nobody can have a stolen one decrypted by pasting it

@@ -2,8 +2,6 @@
 
 The database has all tables, and those above the level are empty. Snapshots and digests omit them,
 so that servers which support only that level understand them.
-
-The *level* is the version of the zone's stored formats.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """An in-memory summary of the stored log, so that a running server never has to scan it.
 
-The log is Raft's. A record is *large* if it has more than ``LARGE_RECORD`` bytes. A *purge* deletes
+The log is Raft's. A record is *large* if it has more than ``LARGE_RECORD`` bytes. A purge deletes
 the oldest records, and keeps about ``LARGE_RECORDS`` bytes of large ones at most.
 """
 

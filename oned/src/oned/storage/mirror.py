@@ -12,11 +12,11 @@ With ``BACKEND = "mysql"``, the log, the Raft state and the tables stay in the S
 
 A thread of its own writes the copy, so neither Raft nor a sync ever waits for MySQL. While the copy
 is *in step*, answers wait for it (``oned.node.mirror_wait``). Once MySQL fails or takes longer than
-``WAIT_SECONDS``, nothing waits until the copy has caught up. A *round* is one pass of that thread:
-it copies the applied entries, and runs the checks that are due.
+``WAIT_SECONDS``, nothing waits until the copy has caught up. A *mirror round* is one pass of that
+thread: it copies the applied entries, and runs the checks that are due.
 
-The *schema* is the MySQL database that holds the copy. Its *position* (``Replica``) says which
-server owns it, and up to which log index it is current.
+The *schema* is the MySQL database that holds the copy. Its position (``Replica``) says which server
+owns it, and up to which log index it is current.
 """
 
 from __future__ import annotations

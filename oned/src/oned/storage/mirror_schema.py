@@ -1,10 +1,9 @@
 """The interface between the mirror, which copies the tables to MySQL, and its database driver.
 
-``oned.storage.mysql`` implements it. A schema's *position* (``Replica``) says which server owns it,
+``oned.storage.mysql`` implements it. A schema's position (``Replica``) says which server owns it,
 and up to which log index it is current.
 
-A *step* is the SQL of one applied Raft log entry. ``disk`` is the random ID of the owner's SQLite
-database.
+``disk`` is the random ID of the owner's SQLite database.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
 """Reads a server's SQLite database for its copy in MySQL.
 
 No transaction stays open while MySQL is awaited: it would keep the write-ahead log from restarting.
-
-A *step* is the SQL of one applied Raft log entry. A *disk ID* is the random ID of an SQLite
-database.
 """
 
 from __future__ import annotations

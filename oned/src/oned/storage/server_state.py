@@ -1,6 +1,6 @@
 """A server's persistent state: identity, vote and log position, one row each in ``raft_state``.
 
-The *level* is the version of the zone's stored formats. The first level has no row.
+The first zone level has no row.
 """
 
 from __future__ import annotations

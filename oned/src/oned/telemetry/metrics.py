@@ -1,7 +1,6 @@
 """One server's Prometheus registry, and the gauges that mirror ``/status``.
 
-An *impairment* is a fault that makes a server less fit to lead. An impaired leader hands over its
-role in an *automatic transfer*.
+An impaired leader hands over its role in an automatic transfer.
 
 Other packages add their metrics to the same registry: see ``oned.node.metrics``. The
 ``opennebula_ha_*`` metrics are those of OpenNebula's exporter; ``oned.server.exporter`` has its

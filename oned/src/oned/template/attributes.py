@@ -1,7 +1,4 @@
-"""Attributes and vectors, and the validation of their names and values.
-
-A *vector* is an attribute that holds named *items*, as in ``DISK = [ SIZE = 10 ]``.
-"""
+"""Attributes and vectors, and the validation of their names and values."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Ranks libvirt's x86 CPU models, and lists the instruction sets of each generation.
 
-A model's name is that of its *generation*, such as Haswell, with optional suffixes for a variant,
-as in Haswell-noTSX-IBRS or Haswell-v4.
+A model's name is that of its generation, such as Haswell, with optional suffixes for a variant, as
+in Haswell-noTSX-IBRS or Haswell-v4.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The template: an ordered multi-map of attributes.
 
-A name is case-insensitive, and may occur several times. A value is either *plain* text, or a
-*vector* of named items.
+A name is case-insensitive, and may occur several times. A value is either *plain* text, or a vector
+of named items.
 """
 
 from __future__ import annotations

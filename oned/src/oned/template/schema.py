@@ -5,12 +5,12 @@ refused, so objects with invalid stored values can still be updated. Values are 
 sent, since clients compare them; ``Schema.tidy`` makes the few exceptions. Readers therefore take
 the first value of an attribute, through ``Type.read`` or ``canonical``.
 
-Validation yields *findings*. Each is either a *fault*, which can be refused, or only a warning. A
+Validation yields findings. Each is either a fault, which can be refused, or only a warning. A
 value's *shape* is plain text or vector. In the private functions, ``old`` has the values that the
 object already stores, and ``skips_stored`` says not to validate those again.
 
-A schema refuses the misspellings of its *guarded* names, and warns of those of its *hinted* names.
-A *closed* schema refuses all undeclared names.
+A schema refuses the misspellings of its guarded names, and warns of those of its *hinted* names. A
+closed schema refuses all undeclared names.
 """
 
 from __future__ import annotations

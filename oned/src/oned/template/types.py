@@ -2,7 +2,7 @@
 
 A type's ``parse`` converts text to a value, or raises ``BadValue``. It never rounds, cuts or
 guesses. ``format`` writes a value in its standard spelling. Invalid text is refused, unless the
-type has a *fallback* for it: see ``Type.lenient``. ``oned.template.schema`` applies types to whole
+type has a fallback for it: see ``Type.lenient``. ``oned.template.schema`` applies types to whole
 templates.
 """
 

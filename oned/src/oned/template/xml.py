@@ -1,7 +1,7 @@
 """Parses and writes templates as XML.
 
 Each child of the root is an attribute. It holds either text, or one level of elements, which makes
-it a *vector*. Stored XML is trusted, whereas invalid user input raises ``TemplateError``.
+it a vector. Stored XML is trusted, whereas invalid user input raises ``TemplateError``.
 """
 
 from __future__ import annotations

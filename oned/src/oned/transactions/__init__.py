@@ -1,10 +1,9 @@
 """Runs decisions for the API and the controller: read, decide, propose, and retry on conflict.
 
 A *decision* is one run of a handler from ``oned.resources``: a plain function that reads rows, and
-produces a *change*, the SQL statements of one Raft log entry. This package determines when a
-decision runs, and proposes its change to Raft. The change is *pending*, or *in flight*, until it is
-applied or has failed. A decision that reads a row with a pending change is abandoned, and repeated
-later.
+produces a change, the SQL statements of one Raft log entry. This package determines when a decision
+runs, and proposes its change to Raft. The change is *pending*, or *in flight*, until it is applied
+or has failed. A decision that reads a row with a pending change is abandoned, and repeated later.
 
 Begin reading at ``changes``.
 

@@ -1,12 +1,11 @@
 """Creates audit records.
 
 The record of a change is stored in the same transaction as the change. A call that changes nothing,
-such as a login or a refused write, gets a *note*: a record that is written to this server's log
-file at once, and waits in memory until ``oned.api.auditor`` stores it. So creating a note never
-blocks and never fails.
+such as a login or a refused write, gets a note: a record that is written to this server's log file
+at once, and waits in memory until ``oned.api.auditor`` stores it. So creating a note never blocks
+and never fails.
 
-Nothing is recorded while auditing is disabled, and notes are subject to rate limits. The zone's
-*level* is a version number that determines which features and stored formats it may use.
+Nothing is recorded while auditing is disabled, and notes are subject to rate limits.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Deletes audit records that exceed the configured age or total size.
 
-The leader does this in small batches. Sizes are counted by *share*: a group, a user, and whether
-the records are notes, which describe calls that changed nothing. A share loses its records of
-rights last, so that who made a user an administrator outlasts routine changes.
+The leader does this in small batches. Sizes are counted by share: a group, a user, and whether the
+records are notes, which describe calls that changed nothing. A share loses its records of rights
+last, so that who made a user an administrator outlasts routine changes.
 """
 
 from __future__ import annotations

@@ -1,12 +1,10 @@
 """The write path: read, decide, replicate, answer.
 
-A *decision* is one run of a method's handler. Its *change* is the SQL statements that it wants
-replicated. A decision is valid only if no row that it read has a pending change. Otherwise the call
-waits for that change and is decided again. Nothing is awaited between the last read and queueing
-the change, so the reads are still current when it is applied.
+A decision is valid only if no row that it read has a pending change. Otherwise the call waits for
+that change and is decided again. Nothing is awaited between the last read and queueing the change,
+so the reads are still current when it is applied.
 
-A *hook* is a program that an event, such as an API call, triggers. Each run is stored as a *job*.
-An *order* is stored work for a host. An imported or restored zone is not *active* until it may act
+Each run of a hook is stored as a job. An imported or restored zone is not active until it may act
 on its hosts.
 """
 

@@ -1,7 +1,4 @@
-"""The interface of the replicated database, which ``oned.node.Node`` implements.
-
-The zone's *level* is a version number that determines which features and stored formats it may use.
-"""
+"""The interface of the replicated database, which ``oned.node.Node`` implements."""
 
 from __future__ import annotations
 

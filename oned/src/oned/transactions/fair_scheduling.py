@@ -7,9 +7,9 @@ than a few milliseconds must call ``pause``.
 
 Priority alone is not enough for a write, which needs a dozen iterations for peers and disk, and
 would wait for a heavy turn in each. So while a light ("modest") user is active, heavy ("greedy")
-callers get only a share of the loop. FQ-CoDel favours sparse flows for the same reason.
-Each caller's recent usage is kept in an ``Account``. A *round* is one iteration of the loop, and a
-*rest* is a period in which greedy callers get no turn.
+callers get only a share of the loop. FQ-CoDel favours sparse flows for the same reason. Each
+caller's recent usage is kept in an ``Account``. A *scheduling round* is one iteration of the loop,
+and a *rest* is a period in which greedy callers get no turn.
 
 None of this slows down a user who is the only caller.
 """

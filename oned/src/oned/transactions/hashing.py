@@ -1,8 +1,8 @@
 """Computes slow password hashes in threads, with limits on CPU, memory and the queue's length.
 
-A job's *source* is the address of a login, or the user whose call stores a password. Sources take
-turns. ``oned.api.logins.login_queue`` decides how often a password may be tried, and which attempts
-are *doubtful*. Those share one thread, which rests after each wrong password.
+A job's *hashing source* is the address of a login, or the user whose call stores a password.
+Sources take turns. ``oned.api.logins.login_queue`` decides how often a password may be tried, and
+which attempts are *doubtful*. Those share one thread, which rests after each wrong password.
 """
 
 from __future__ import annotations

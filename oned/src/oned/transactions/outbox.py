@@ -1,7 +1,6 @@
 """Adds the jobs of hooks to a call's log entry, and reports API calls to a listener.
 
-A *hook* is a program that an event triggers, such as an API call or a VM's change of state. A *job*
-is one queued run of a hook. The *listener* passes events to external subscribers.
+The *listener* passes events to external subscribers.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Maintains an in-memory index of the objects that have a problem, on every server.
 
-A ``Source`` examines the objects of one pool, and returns *facts*, from which the problems are
-derived. The index reads each pool once, and afterwards only the *stale* objects, whose rows have
+A ``Source`` examines the objects of one pool, and returns facts, from which the problems are
+derived. The index reads each pool once, and afterwards only the stale objects, whose rows have
 changed. Nothing is stored.
 """
 

@@ -1,8 +1,8 @@
 """How calls read the tables: directly for reads, and with conflict detection for writes.
 
-A *decision* is one run of a write method's handler. It is aborted by an exception, and repeated
-later, if it must wait: for a *pending* change that is still being replicated (``Contended``), for a
-host's answer (``NeedsHostQuery``), or for the throttle on very large objects (``Bulky``).
+A decision is aborted by an exception, and repeated later, if it must wait: for a pending change
+that is still being replicated (``Contended``), for a host's answer (``NeedsHostQuery``), or for the
+throttle on very large objects (``Bulky``).
 
 A decision reads on demand from the local SQLite file, even with a MySQL mirror. Restarting it for
 each missing row would take quadratic time: 70 ms for a typical VM, and seconds for a hostile one.

@@ -6,9 +6,8 @@ order of arrival. Each decides without awaiting, then passes the lock on unless 
 A call keeps its ticket when it moves to another row's queue, and ignores the locks of later calls.
 Otherwise, calls that need the same two rows would keep sending each other to the back.
 
-A *decision* is one run of a method's handler. A ``Key`` identifies a row or a table, and is
-*pending* while a change of it is being replicated. A *ticket* is a call's number in the order of
-arrival.
+A ``Key`` identifies a row or a table, and is pending while a change of it is being replicated. An
+*arrival ticket* is a call's number in the order of arrival.
 """
 
 from __future__ import annotations

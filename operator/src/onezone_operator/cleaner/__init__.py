@@ -15,5 +15,5 @@ servers in it, and:
 It needs CAP_NET_ADMIN in the host network, and no access to the Kubernetes API. `decisions` is
 pure, `conntrack` talks to the kernel, `arrivals` hears of new connections, `entries` parses the
 kernel's messages, and `service` runs the loops. Begin with `service`. A *flow* is one connection in
-the conntrack table, and an *attempt* is a flow that has had no reply yet.
+the conntrack table, and a *connection attempt* is a flow that has had no reply yet.
 """

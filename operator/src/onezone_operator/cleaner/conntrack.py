@@ -1,8 +1,7 @@
 """Reads the kernel's conntrack table, deletes entries and resets connections.
 
-A *flow* is one TCP connection in the table. Its client connected to the *service* address, and the
-node forwards its packets to the *server*. A ``Conntrack`` covers one address family and the given
-server ports.
+A flow's client connected to the service address, and the node forwards its packets to the server. A
+``Conntrack`` covers one address family and the given server ports.
 
 To reset a connection without knowing its sequence numbers, we connect to the client's own port,
 with a NAT entry that makes the SYN appear to come from the service. The client's kernel already has

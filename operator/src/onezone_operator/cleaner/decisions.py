@@ -1,7 +1,6 @@
 """Decides which connections are dead, from conntrack entries and probe results. Does no I/O.
 
-A *flow* is one TCP connection in the node's conntrack table, and an *attempt* is a flow that has
-had no reply yet. A *probe* is a test connection from this node to a server.
+A *connection probe* is a test connection from this node to a server.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Checks with a dry run that Kubernetes would admit the pod or StatefulSet that a step needs.
 
-A *step* is the action that a reconciliation has planned, such as deleting a pod so that it is
-recreated. Without the check, a quota or a policy would be noticed only after a healthy server was
-stopped, or a new one registered. Repairs are never checked: a broken server has nothing to lose.
+Without the check, a quota or a policy would be noticed only after a healthy server was stopped, or
+a new one registered. Repairs are never checked: a broken server has nothing to lose.
 """
 
 from __future__ import annotations

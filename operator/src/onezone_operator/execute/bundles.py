@@ -1,8 +1,5 @@
 """Writes the bundle for a sealed backup, and restores a new zone's spec and Secrets from one.
 
-A *sealed* backup is encrypted. Its *bundle* holds the OneZone's spec, Secrets and ConfigMaps. The
-*deposit* is the encrypted bundle, which the servers get in a Secret and add to their backups.
-
 A restore never overwrites a Secret or ConfigMap, and records its completion last, so it is safe to
 repeat.
 """

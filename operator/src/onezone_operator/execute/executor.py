@@ -1,7 +1,5 @@
 """Executes one planned step of a OneZone's reconciliation, through Kubernetes or the zone's API.
 
-A *zone* is a Raft cluster of OpenNebula servers, and a *step* describes one action on it.
-
 The observed state may have changed since the step was planned. Critical writes therefore have
 preconditions (uid, resourceVersion), and the membership is read again from the leader right before
 it is changed. A failed precondition raises ``FactsChanged``.

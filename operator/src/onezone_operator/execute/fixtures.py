@@ -1,10 +1,4 @@
-"""Reconciles one zone's fixtures: loads what the planner needs, and executes its plans.
-
-A *fixture* is a Kubernetes resource, such as a OneHost, that declares one object of a zone. A
-*pool* is the zone's list of all objects of one type, and a *noun*, such as "host", is that type's
-name in the API. A fixture's *memo* is an annotation that saves part of its status for restores from
-a backup.
-"""
+"""Reconciles one zone's fixtures: loads what the planner needs, and executes its plans."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Executes the steps that write a zone's keys and certificates into its Secrets.
 
-In names, *authority* is the zone's CA. The *peers' Secret* holds the certificates with which the
-servers authenticate each other.
+The *peers' Secret* holds the certificates with which the servers authenticate each other.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The operator's runtime: kopf handlers, leader election, the work queue and the reconcilers.
 
 This is the only package that uses kopf. Events only trigger reconciliations, also called *passes*.
-A *fixture* is a resource, such as a OneHost, that declares one object of a zone.
 
 Begin with ``reconciler``, which reconciles one zone.
 

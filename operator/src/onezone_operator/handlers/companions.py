@@ -1,4 +1,4 @@
-"""Observes a zone's *companions*, FireEdge and OneFlow: their credentials and their pods."""
+"""Observes a zone's companions, FireEdge and OneFlow: their credentials and their pods."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Reconciles all fixtures of one zone, independently of the zone's servers.
 
-A *fixture* is a resource, such as a OneHost, that declares one object of the zone. An ``Outage``
-says why the zone cannot be changed now. ``is_brief`` means that the zone has been unavailable for
-less than a minute, if at all, so that statuses need not report it yet.
+An ``Outage`` says why the zone cannot be changed now. ``is_brief`` means that the zone has been
+unavailable for less than a minute, if at all, so that statuses need not report it yet.
 """
 
 from __future__ import annotations

@@ -1,8 +1,5 @@
 """Keeps the memos of a zone and its requests up to date, before each plan.
 
-A *memo* is an annotation with a copy of a resource's progress, because backup tools do not restore
-statuses. A *request* is a OneZoneTask or a OneZoneBackup.
-
 A request records its start in its status, and acts in a later reconciliation. So its memo is
 written before it acts. Like statuses, memos are written also while the zone is paused.
 """

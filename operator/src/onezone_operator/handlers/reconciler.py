@@ -2,9 +2,6 @@
 
 The status is written before the step is executed. It announces the step, and records since when the
 route has been wrong. This module does not depend on kopf.
-
-A *step* is the one action that the planner chooses, such as to apply objects, restart a server or
-wait. The *route* is the EndpointSlice that sends clients to the leader.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Remembers the steps of one zone that Kubernetes has refused, and when to retry them.
 
-A *step* is the action of one reconciliation. Its *key* is a string that identifies it across
-retries.
+A step's key is a string that identifies it across retries.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Reconciles the fixtures of one namespace that have their own login to a zone.
 
-A *fixture* is a resource, such as a OneVM, that declares one object of a zone. A ``Group`` is a
-zone with the name of a login's Secret. An ``Outage`` says why the zone cannot be used now.
+A ``Group`` is a zone with the name of a login's Secret. An ``Outage`` says why the zone cannot be
+used now.
 
 Each namespace has its own task and memory, and each login reads its own lists of objects. So
 nothing that is read for one login, or declared in one namespace, can reach another.

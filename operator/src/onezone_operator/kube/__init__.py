@@ -1,8 +1,8 @@
 """All Kubernetes I/O: the client, its cache, and what a reconciliation reads and writes.
 
-A *manifest* is an object as plain JSON data, and ``live`` is one as the API server has it. *Facts*
-are the parsed observations that the planner gets. An object is *foreign* if it has one of a zone's
-names but does not belong to it. No decisions are made in this package.
+A manifest is an object as plain JSON data, and ``live`` is one as the API server has it. An object
+is *foreign* if it has one of a zone's names but does not belong to it. No decisions are made in
+this package.
 
 Begin with ``interface``, the API that all others use. Then read ``observe`` and ``apply``.
 

@@ -1,4 +1,4 @@
-"""Reads the objects of the *companions*, FireEdge and OneFlow, and writes their keys' Secret.
+"""Reads the objects of the companions, FireEdge and OneFlow, and writes their keys' Secret.
 
 The keys are derived from serveradmin's password. A ``ZoneAnswer`` has that password or its hash.
 """

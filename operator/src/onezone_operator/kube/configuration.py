@@ -1,7 +1,7 @@
 """Reads the Secrets that ``spec.config`` refers to, and writes an oned.conf with their values.
 
-That file is stored in a Secret of the operator, the *copy*. Pods mount this validated copy, so a
-user's Secret that is broken or deleted stops no server.
+That file is stored in a Secret of the operator, the *configuration copy*. Pods mount this validated
+copy, so a user's Secret that is broken or deleted stops no server.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Writes the annotation that marks a OneZone as a copy.
 
-A *copy* was restored under another name or namespace, and keeps the mark until it is activated.
+A copy was restored under another name or namespace, and keeps the mark until it is activated.
 """
 
 from __future__ import annotations

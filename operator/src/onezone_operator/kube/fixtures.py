@@ -1,4 +1,4 @@
-"""Reads and writes *fixtures* (resources such as OneHost), and reads their Secrets."""
+"""Reads and writes fixtures (resources such as OneHost), and reads their Secrets."""
 
 from __future__ import annotations
 

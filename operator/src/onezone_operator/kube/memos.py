@@ -1,4 +1,4 @@
-"""Writes *memos*, the annotations that preserve a resource's progress across a restore.
+"""Writes memos, the annotations that preserve a resource's progress across a restore.
 
 A write that fails blocks nothing: it is reported, and retried with backoff.
 """

@@ -1,4 +1,4 @@
-"""Reads a zone's Kubernetes objects, and turns them into *facts*.
+"""Reads a zone's Kubernetes objects, and turns them into facts.
 
 Facts are the parsed observations from which the operator plans. They never contain a key or a
 password.

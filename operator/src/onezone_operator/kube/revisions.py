@@ -1,4 +1,4 @@
-"""Avoids restarting pods when only the placement *limits* or the startup of their template change.
+"""Avoids restarting pods when only the placement limits or the startup of their template change.
 
 The limits are the topology spread constraints that the operator adds. Any change gives a
 StatefulSet a new revision, but limits matter only to a pod without a node. So before they change,

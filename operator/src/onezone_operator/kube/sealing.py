@@ -1,8 +1,4 @@
-"""Observes the Secrets of *sealed* (encrypted) backups, without returning their values.
-
-The *deposit* is the encrypted spec and Secrets that servers add to each backup. The *bundle* is
-their decrypted form during a restore. The *recovery key* decrypts a backup.
-"""
+"""Observes the Secrets of sealed (encrypted) backups, without returning their values."""
 
 from __future__ import annotations
 

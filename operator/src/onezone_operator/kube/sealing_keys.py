@@ -1,8 +1,5 @@
 """Creates the keys of sealed backups, and encrypts deposits, in the formats of ``oned``.
 
-A *sealed* backup is encrypted with age. The *recovery key* decrypts it. The *sealing key* is
-derived from that, and can only encrypt and sign. A *deposit* is a set of files to add to backups.
-
 No error quotes a key. pyrage is imported on first use, to save the memory where nothing is sealed.
 """
 

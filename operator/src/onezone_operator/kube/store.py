@@ -4,8 +4,7 @@ It holds only the custom resources, and objects with a zone's label. A ``Place``
 namespace in which it is watched. A change *wakes* the object's zone: a callback queues its
 reconciliation. ``kube.informer`` fills the cache; there is no I/O here.
 
-A *silent* place wakes no zone, because kopf watches it and does that. A *fixture* is a resource,
-such as a OneHost, that declares one object of a zone.
+A *silent place* wakes no zone, because kopf watches it and does that.
 """
 
 from __future__ import annotations

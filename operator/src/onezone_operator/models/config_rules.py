@@ -1,8 +1,8 @@
 """Rules for validating the oned.conf attributes that a user sets in spec.config.
 
 ``config_rules.json`` is generated from oned's declarations by ``make crds``. This module adds which
-attributes are *owned* (only the operator sets them), and which are *guarded* (the administrator
-must list them in the chart's ``allowed.config``). A *path* is ``NAME`` or ``VECTOR/ITEM``.
+attributes are *owned* (only the operator sets them), and which are guarded (the administrator must
+list them in the chart's ``allowed.config``).
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Marks copies of a zone, and lists the fields that a copy must not share with its original.
-
-A *copy* is a OneZone that was created with another one's volumes or Secrets.
-"""
+"""Marks copies of a zone, and lists the fields that a copy must not share with its original."""
 
 from __future__ import annotations
 

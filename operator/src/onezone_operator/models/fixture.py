@@ -1,8 +1,6 @@
 """Base classes and validation rules of fixtures.
 
-A *fixture* is a Kubernetes resource, such as a OneHost, that declares one *object* of an OpenNebula
-zone, such as a host. ``models.fixture_kinds`` has the kinds, and the package ``fixtures`` plans
-their changes.
+``models.fixture_kinds`` has the kinds, and the package ``fixtures`` plans their changes.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Declares each object of a zone as derived or irreplaceable.
 
-A *derived* object is built from the spec and from other objects, and is recreated whenever it is
+A *derived object* is built from the spec and from other objects, and is recreated whenever it is
 missing. An *irreplaceable* one holds keys or data, and is created only once.
 """
 

@@ -1,9 +1,4 @@
-"""spec.sealing, the bundle that a sealed backup carries, and the record of its restore.
-
-A *sealed* backup is encrypted and signed. Its *bundle* holds the OneZone's spec, Secrets and
-ConfigMaps. A *deposit* is an encrypted bundle, which the servers get in a Secret and add to their
-backups.
-"""
+"""spec.sealing, the bundle that a sealed backup carries, and the record of its restore."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """The RBAC rules that concern tenants. The chart's roles are generated from them.
 
-A *tenant* declares a zone's objects from its own namespace, with its own login. The *tenant kinds*
-are the custom resources that allow this, such as OneVM.
+The *tenant kinds* are the custom resources that allow this, such as OneVM.
 """
 
 from __future__ import annotations

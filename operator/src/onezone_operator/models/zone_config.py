@@ -2,8 +2,7 @@
 
 Messages end up in the status and in logs, so they never quote a value.
 
-A *setting* is one value in oned.conf. A *vector* is an attribute that consists of named items, and
-a *path* is ``NAME`` or ``VECTOR/ITEM``.
+A *setting* is one value in oned.conf.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""A zone's objects, such as hosts and images, as its API returns them in XML, and calls on them.
-
-A *fixture* is a Kubernetes resource that declares such an object. The object's *mark* is a template
-attribute that names the fixture which manages it.
-"""
+"""A zone's objects, such as hosts and images, as its API returns them in XML, and calls on them."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """``kubectl onezone``: the administrator's commands. Those that read need no running operator.
 
 The plugin reads the Kubernetes API and, through its pod proxy, the servers, with the user's
-credentials. It evaluates these *facts* with the operator's pure code. Most changes are requested
-with a *task*, a OneZoneTask that the operator executes.
+credentials. It evaluates these facts with the operator's pure code. Most changes are requested with
+a task, a OneZoneTask that the operator executes.
 
 Begin with ``main``, which has the commands that only read.
 

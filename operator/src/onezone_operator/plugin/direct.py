@@ -1,6 +1,5 @@
 """Calls a zone's servers through the API server's pod proxy, without the operator.
 
-An *impairment* is a problem, such as a wrong clock, for which a leader normally steps down.
 The user must be allowed to read oneadmin's credentials.
 """
 

@@ -1,7 +1,4 @@
-"""Formats a zone's fixtures for ``status``, ``explain`` and ``report``, without I/O.
-
-A *fixture* is a resource, such as a OneHost, that declares one object of the zone.
-"""
+"""Formats a zone's fixtures for ``status``, ``explain`` and ``report``, without I/O."""
 
 from __future__ import annotations
 

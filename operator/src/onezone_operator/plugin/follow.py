@@ -1,6 +1,6 @@
 """Creates OneZoneTasks and OneZoneBackups, prints their progress, and waits for their result.
 
-Both kinds are called *requests*, and have the type ``Asked``.
+Both kinds are called requests, and have the type ``Asked``.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Reads the data that ``kubectl onezone`` shows, from Kubernetes and from a zone's servers.
 
-``raw`` is a OneZone's manifest. A *fixture* is a resource, such as a OneHost, that declares one
-object of the zone.
+``raw`` is a OneZone's manifest.
 """
 
 from __future__ import annotations

@@ -2,9 +2,7 @@
 
 Commands that change a zone are in ``plugin.operations``. ``main`` documents the exit codes.
 
-A *fixture* is a Kubernetes resource, such as a OneHost, that declares one object of a zone. A
-*step* is one action of the operator. ``explain`` assumes that the operator's allowlist, the Helm
-value ``allowed``, permits everything.
+``explain`` assumes that the operator's allowlist, the Helm value ``allowed``, permits everything.
 """
 
 from __future__ import annotations

@@ -1,12 +1,10 @@
 """Commands that change a zone, by creating a task or a backup, or by editing its spec.
 
-A *task* is a OneZoneTask resource, which the operator executes. Commands print the progress of a
-task or backup until it finishes. The exit code is 1 on failure, and 4 on a timeout, after which the
-operation continues.
+Commands print the progress of a task or backup until it finishes. The exit code is 1 on failure,
+and 4 on a timeout, after which the operation continues.
 
-An *impairment* is a problem, such as a wrong clock, for which a leader normally steps down.
-``promote --despite`` keeps it the leader, and ``release`` undoes that. The separate command
-``reclaim`` updates a restored database with the VMs found on the hosts.
+``promote --despite`` keeps an impaired server the leader, and ``release`` undoes that. The separate
+command ``reclaim`` updates a restored database with the VMs found on the hosts.
 """
 
 from __future__ import annotations

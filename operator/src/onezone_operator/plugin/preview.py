@@ -1,4 +1,4 @@
-"""Implements ``explain`` for *fixtures*, the resources (such as OneHost) that declare objects.
+"""Implements ``explain`` for fixtures, the resources (such as OneHost) that declare objects.
 
 It runs the operator's planner on the zone's objects, and only reads.
 """

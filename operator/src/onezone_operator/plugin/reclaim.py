@@ -1,9 +1,8 @@
 """Implements ``kubectl onezone reclaim``: ``onezone reclaim`` through the pod proxy.
 
 After a restore, the zone compares its database with its hosts and datastores, and waits until each
-has answered or is *given up*. To *reclaim* a VM, or take it in, is to update the database with what
-was found there. ``mode`` is "", "force" (even if the VM's host differs) or "dismiss" (keep the
-database as it is, and unlock the VM).
+has answered or is *given up*. ``mode`` is "", "force" (even if the VM's host differs) or "dismiss"
+(keep the database as it is, and unlock the VM).
 """
 
 from __future__ import annotations

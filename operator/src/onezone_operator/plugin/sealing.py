@@ -1,8 +1,4 @@
-"""Implements ``kubectl onezone seal`` and ``take-key``, for *sealed* (encrypted) backups.
-
-The *recovery key* decrypts them, and neither command sends it to the cluster. The cluster keeps the
-*sealing key*, which is derived from it and cannot decrypt.
-"""
+"""Implements ``kubectl onezone seal`` and ``take-key``, for sealed (encrypted) backups."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Renders the output of ``status`` and ``explain``. Pure.
-
-A *step* is one action of the operator, and a *forecast* is the steps that it is predicted to take.
-A *fixture* is a Kubernetes resource, such as a OneHost, that declares one object of a zone.
-"""
+"""Renders the output of ``status`` and ``explain``. Pure."""
 
 from __future__ import annotations
 

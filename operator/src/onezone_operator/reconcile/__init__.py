@@ -5,12 +5,14 @@ reconciliation observes the zone again, so it is safe to interrupt one anywhere.
 
 Begin with ``order``, the table of the planners in order of priority. The terms:
 
-- The *facts* (``ObservedZone``) are what one reconciliation has read.
-- A *step* (``steps``) describes one action. ``Wait`` and ``Nothing`` are steps that change nothing.
+- The *observed facts* (``ObservedZone``) are what one reconciliation has read.
+- A step (``steps``) describes one action. ``Wait`` and ``Nothing`` are steps that change nothing.
 - A *planner* (``plan_*``) returns a step, or None if it has nothing to do.
 - The *diagnosis* (``quorum``) names the leader and the healthy members.
-- A *verdict* (``verdict``) is the value of a status condition.
+- A *condition verdict* (``verdict``) is the value of a status condition.
 - A ``Shape`` holds the inputs, besides the spec, from which the zone's manifests are built.
+- To *plan* an action is to return a ``Step`` that describes it, which the caller executes.
+- A *wait* is a step that changes nothing, and tells the user why.
 
 The subpackages are ``bootstrap`` (creating and rebuilding the database), ``objects`` (Kubernetes
 objects), ``servers`` (members, pods and volumes), ``backup``, and ``reporting`` (status and

@@ -1,8 +1,8 @@
 """Declares which fields of a resource need an entry in the administrator's allowlist.
 
 The allowlist is the Helm chart's value ``allowed``, with one list for each kind of reference, such
-as ``secrets``. A ``Rule`` names a field by its dotted *path*, the list that must allow it, and the
-*form*: the function that turns the field's value into entries.
+as ``secrets``. A ``Rule`` has a dotted *field path*, the list that must allow it, and the form: the
+function that turns the field's value into entries.
 
 The operator evaluates these rules. ``make generate`` writes them to the chart's files/allowed.yaml,
 where the guard of ``helm upgrade`` evaluates them too. A new form also needs a branch in the

@@ -1,12 +1,10 @@
-"""Plans the steps for a *copy*: a OneZone with the volumes or Secrets of another, the original.
+"""Plans the steps for a copy: a OneZone with the volumes or Secrets of another, the original.
 
-The copy's certificates and Raft members still name the original. The operator *marks* it with an
-annotation, which hides the original's addresses from its spec (``OneZone.completed``). The copy is
-*closed* at first: its servers are *fenced*, that is, cut off from all peers. A *forced bootstrap*,
-which rebuilds the cluster from one server, *opens* it as an inactive zone with a new history. The
-mark is removed once an administrator has activated the zone, so that it manages hosts.
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes.
+The copy's certificates and Raft members still name the original. The operator puts the *copy mark*,
+an annotation, on it, which hides the original's addresses from its spec (``OneZone.completed``).
+The copy is closed at first: its servers are fenced, that is, cut off from all peers. A forced
+bootstrap, which rebuilds the cluster from one server, opens it as an inactive zone with a new
+history. The mark is removed once an administrator has activated the zone, so that it manages hosts.
 """
 
 from __future__ import annotations

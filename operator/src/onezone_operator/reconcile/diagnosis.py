@@ -3,8 +3,7 @@
 Only ``Healthy`` and ``Partial`` allow the plan to change members, the route or running pods. With
 ``Uncertain`` and ``SplitBrain`` it deletes nothing.
 
-A ``Diagnosis`` names the zone's Raft leader, its members and their health. A *fenced* server keeps
-running, but is cut off from its zone.
+A ``Diagnosis`` names the zone's Raft leader, its members and their health.
 """
 
 from __future__ import annotations

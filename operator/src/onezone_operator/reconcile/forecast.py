@@ -1,6 +1,6 @@
 """The dry run of a change: the steps that the plan would take if all of them succeeded.
 
-The real plan is called repeatedly on simulated *facts* (an ``ObservedZone``). A forecast cannot
+The real plan is called repeatedly on simulated facts (an ``ObservedZone``). A forecast cannot
 foresee failing servers, but it is exact about what the operator would do with those facts.
 
 Each function named ``_`` is registered with ``_after`` for a type of step, and returns the facts as

@@ -3,8 +3,7 @@
 The request is the OneZoneTask that ``kubectl onezone replace`` creates, for a lost node with
 ``--keep-volume``. Tasks run one at a time, and ``reconcile.tasks`` guards the quorum.
 
-A member is *lost* if it is unreachable, and its node is down or deleted. To *plan* an action is to
-return a ``Step`` that describes it, which the caller executes.
+A member is lost if it is unreachable, and its node is down or deleted.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Decides for how long an idle zone needs no new plan, and what in a server's report ends that.
 
-A zone is *idle* while its step is ``Nothing``. A *report* is a server's answer to ``/status``.
+A zone is *idle* while its step is ``Nothing``.
 """
 
 from __future__ import annotations

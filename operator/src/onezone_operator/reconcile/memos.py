@@ -1,8 +1,5 @@
 """Decides what is saved in memos, and what status a restored resource gets back from its memo.
 
-A *memo* is an annotation with part of a resource's status, because backup tools restore annotations
-but no status. A *request* is a OneZoneTask or OneZoneBackup.
-
 A finished request gets its result back. An unfinished one fails, because it may have finished after
 it was saved. The exceptions are a task that still needs its confirmation, and a rebuild that the
 servers have been told of: each volume records that, and carries it out only once.

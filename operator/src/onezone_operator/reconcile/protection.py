@@ -1,7 +1,7 @@
 """Plans and reports spec.protectCredentials, which hashes and encrypts the stored credentials.
 
 The switch is stored in the zone's database, so it needs no restart, and the restore of an older
-backup turns it off. The *level* is the version of the zone's stored formats.
+backup turns it off.
 """
 
 from __future__ import annotations

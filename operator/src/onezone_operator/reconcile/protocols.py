@@ -9,9 +9,6 @@ forward calls. So a switch has three stages, and the way back is the same:
 
 The next stage is derived from the pods and the servers' reports. It is written to the status before
 anything acts on it, and all builders and clients read it from there, as ``OneZone.api``.
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
-is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Diagnoses a zone, a Raft cluster: its leader, its members, and whether they have a quorum.
 
-A *report* is one server's answer to ``/status``. A leader is *confirmed* if two sources agree: its
-own view of its followers, and the reports of a majority of the voters. Otherwise the zone is
-Uncertain, and nothing is forced.
+A leader is confirmed if two sources agree: its own view of its followers, and the reports of a
+majority of the voters. Otherwise the zone is Uncertain, and nothing is forced.
 """
 
 from __future__ import annotations

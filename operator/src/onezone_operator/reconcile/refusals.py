@@ -4,9 +4,6 @@ A *refusal* is the rejection of a step, for example by a quota or an admission p
 controller's failure to create a pod or assign an address. A refused step becomes a ``Wait``, or is
 skipped, as its row in ``reconcile.order`` says.
 ``handlers.refusals`` stores and retries refused steps.
-
-A *step* is one planned action of the operator. A *wait* is a step that changes nothing, and tells
-the user why.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """The steps that write and read the bundle of a sealed backup. ``execute.bundles`` executes them.
 
-A *sealed* backup is encrypted. Its *bundle* holds the zone's spec and Secrets, and the *deposit* is
-the encrypted bundle that the servers add to their backups. Each step's ``sentence`` describes it to
-users.
+Each step's ``sentence`` describes it to users.
 
 Their effect depends on the content of Secrets, which a plan never sees, so most end a forecast.
 """

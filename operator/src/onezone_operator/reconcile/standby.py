@@ -1,7 +1,4 @@
-"""Plans spec.standby.promote, and reports how far a standby has followed its primary.
-
-A *standby* is a read-only zone that replays the log archive of another zone, its *primary*.
-"""
+"""Plans spec.standby.promote, and reports how far a standby has followed its primary."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 ``reconcile`` calls the builders, and ``kube`` applies the result. There is no I/O, clock or
 randomness here, so Secrets are generated in ``kube`` and ``execute`` instead. ``live`` is an object
 as the API server has it. An ``Access`` is a container's variables, mounts and volumes for one
-purpose. The *companions* are FireEdge and OneFlow.
+purpose.
 
 Begin with ``children``, which combines ``servers``, ``pod``, ``services``, ``policies`` and
 ``configuration``.

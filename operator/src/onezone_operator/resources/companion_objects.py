@@ -1,6 +1,6 @@
 """Builds the ConfigMap, Service, NetworkPolicy and workload of FireEdge or OneFlow.
 
-These two programs are a zone's *companions*.
+These two programs are a zone's companions.
 """
 
 from __future__ import annotations

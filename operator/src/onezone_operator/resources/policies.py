@@ -1,7 +1,6 @@
 """Builds the NetworkPolicies for a zone's servers, backup Jobs and companions.
 
-The *companions* are FireEdge and OneFlow. The policies allow only what is needed. They are
-additive, so users can allow more with their own.
+The policies allow only what is needed. They are additive, so users can allow more with their own.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Builds the volumes and mounts (``Access``) for the keys of *sealed* (encrypted) backups.
-
-The *sealing key* encrypts, and the *recovery key* decrypts. The *deposit* is the encrypted spec and
-Secrets that servers add to each backup.
-"""
+"""Builds the volumes and mounts (``Access``) for the keys of sealed (encrypted) backups."""
 
 from __future__ import annotations
 

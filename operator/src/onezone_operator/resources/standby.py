@@ -1,7 +1,4 @@
-"""Builds the setting, mounts and credentials with which a standby reads its primary's archive.
-
-A *standby* is a zone that replicates another one, its *primary*, for disaster recovery.
-"""
+"""Builds the setting, mounts and credentials with which a standby reads its primary's archive."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """All I/O to a zone's servers: ``/status``, and the XML-RPC calls that manage the zone.
 
-A *report* is one server's ``/status``, and a *session* is the "user:password" of a call. Begin with
-``interface``, which lists the calls.
+A *status report* is one server's ``/status``, and a session is the "user:password" of a call. Begin
+with ``interface``, which lists the calls.
 
 - ``client``: implements them over HTTP.
 - ``codec``, ``failures``: encode calls, and parse responses and errors.

@@ -1,6 +1,6 @@
 """Turns a failed XML-RPC reply into an exception, without I/O.
 
-A header gives the failure's *kind*: refused, transient, or of unknown outcome.
+A header gives the failure's kind: refused, transient, or of unknown outcome.
 """
 
 from __future__ import annotations

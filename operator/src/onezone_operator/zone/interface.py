@@ -1,7 +1,6 @@
 """The operator's interface to a zone's servers.
 
-A *zone* is a Raft cluster of OpenNebula servers. ``address`` is the server to call, and ``session``
-is the caller's "user:password".
+``address`` is the server to call, and ``session`` is the caller's "user:password".
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Reads and changes a zone's objects, such as hosts and VMs, through one server as one user.
-
-A *noun* is an object type as it appears in the API's method names, such as ``vn`` in
-``one.vn.info``. A *pool* is a list of objects of one type.
-"""
+"""Reads and changes a zone's objects, such as hosts and VMs, through one server as one user."""
 
 from __future__ import annotations
 

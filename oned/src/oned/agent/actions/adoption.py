@@ -1,8 +1,7 @@
 """Actions that adopt a VM or an image: convert what OpenNebula left on a host for use by OneZone.
 
-They never stop or pause a guest. ``work`` holds the arguments of the leader's order, and
-``attempt`` is this agent's run of it. ``uuid`` is that of the running domain, or None if the guest
-is off.
+They never stop or pause a guest. ``uuid`` is that of the running domain, or None if the guest is
+off.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The actions that prepare, boot, stop and delete a VM, and create and delete an image.
-
-``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
-"""
+"""The actions that prepare, boot, stop and delete a VM, and create and delete an image."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Saves a guest's memory to a file, the *checkpoint*, and resumes the guest from it.
+"""Saves a guest's memory to a file, the checkpoint, and resumes the guest from it.
 
 Memory that is older than the disks would corrupt them. So a guest is restored paused, and runs only
 after its checkpoint is durably deleted.

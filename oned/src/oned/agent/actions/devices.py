@@ -1,7 +1,6 @@
 """Actions that hotplug the devices of a running guest. They succeed if its domain is gone.
 
-Devices are elements of libvirt's domain XML. ``work`` holds the arguments of the leader's order,
-and ``attempt`` is this agent's run of it.
+Devices are elements of libvirt's domain XML.
 """
 
 from __future__ import annotations

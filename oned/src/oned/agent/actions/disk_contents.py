@@ -1,8 +1,7 @@
 """Actions that resize, snapshot and export disks, and change the snapshots of images.
 
 They work on any storage backend, through ``Content``, the interface to the data and snapshots of
-one disk or image. ``work`` holds the arguments of the leader's order, and ``attempt`` is this
-agent's run of it.
+one disk or image.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Actions that fence (power off) another host, or that follow the fencing of a host.
-
-``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
-"""
+"""Actions that fence (power off) another host, or that follow the fencing of a host."""
 
 from __future__ import annotations
 

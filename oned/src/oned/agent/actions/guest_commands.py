@@ -1,7 +1,6 @@
 """Starts, polls and kills a command in a guest, through the QEMU guest agent.
 
-Nothing in a guest's reply is trusted. ``work`` holds the arguments of the leader's order, and
-``attempt`` is this agent's run of it.
+Nothing in a guest's reply is trusted.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The actions of a migration. ``oned.agent.protocol.migration`` describes them.
-
-``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
-"""
+"""The actions of a migration. ``oned.agent.protocol.migration`` describes them."""
 
 from __future__ import annotations
 

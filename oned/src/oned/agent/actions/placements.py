@@ -1,8 +1,7 @@
-"""Actions that begin or end a VM's *placement*: its stay on this host.
+"""Actions that begin or end a VM's placement: its stay on this host.
 
-Each placement has a higher *epoch* than the last. Activating the VM's storage records the epoch
-there, which locks out the hosts of earlier placements. ``work`` holds the arguments of the leader's
-order, and ``attempt`` is this agent's run of it.
+Each placement has a higher epoch than the last. Activating the VM's storage records the epoch
+there, which locks out the hosts of earlier placements.
 """
 
 from __future__ import annotations

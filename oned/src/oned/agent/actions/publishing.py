@@ -1,8 +1,7 @@
 """Copies an image to a marketplace atomically, and deletes it there.
 
 A marketplace is a web server's directory or an S3 bucket. An image that cannot be read directly is
-first exported to a local file, the *staged* copy. ``work`` holds the arguments of the leader's
-order, and ``attempt`` is this agent's run of it.
+first exported to a local file, the staged copy.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Actions on one disk that is not attached to the guest. The VM may be running.
-
-``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
-"""
+"""Actions on one disk that is not attached to the guest. The VM may be running."""
 
 from __future__ import annotations
 

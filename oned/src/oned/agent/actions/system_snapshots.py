@@ -1,7 +1,6 @@
 """System snapshots: a guest's memory and disks at one moment, stored inside its qcow2 files.
 
-Each also has a *description*, an XML file in the VM's directory. ``work`` holds the arguments of
-the leader's order, and ``attempt`` is this agent's run of it.
+Each also has a *description*, an XML file in the VM's directory.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Creates, awaits and deletes the *staging file*, which receives an image that a client uploads.
 
 ``oned.agent.streams.upload`` fills that file but never creates it, so a late client leaves nothing.
-``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
 """
 
 from __future__ import annotations

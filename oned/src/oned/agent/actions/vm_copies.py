@@ -1,8 +1,7 @@
 """Actions that copy several disks of a VM, as they are at one instant, to new images.
 
 Capturing and exporting are separate orders, so a repeated capture never meets images from an
-earlier instant. Neither touches the checkpoints of backups. ``work`` holds the arguments of the
-leader's order, and ``attempt`` is this agent's run of it.
+earlier instant. Neither touches the checkpoints of backups.
 """
 
 from __future__ import annotations

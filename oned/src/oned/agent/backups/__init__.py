@@ -1,9 +1,8 @@
 """Backups of VMs, on any storage backend.
 
 A backup is first *captured*: its disks are copied to a *staging* directory on the host. Then it is
-stored in a *repository* (restic or rsync). Its random *label* is chosen in advance, and its
-*source* is the repository's name for it. A *chain* is a full backup and its increments. A
-*checkpoint* is a dirty bitmap or snapshot that tracks a disk's changes since a backup.
+stored in a *repository* (restic or rsync). Its random *backup label* is chosen in advance, and its
+*backup source* is the repository's name for it.
 
 capture    copies the disks; begin reading here
 instant    captures all disks and the firmware state at one instant

@@ -1,9 +1,7 @@
 """Copies the disks of a VM, as they are at one moment, into a staging directory for a backup.
 
 An incremental backup has only the changes since its *parent*, the backup before it. They are known
-from the parent's *checkpoint*, a dirty bitmap or snapshot on each disk. ``work`` holds the
-arguments of the leader's order, and ``attempt`` is this agent's run of it. The host's *journal*
-keeps values for the next attempt after a crash.
+from the parent's checkpoint, a dirty bitmap or snapshot on each disk.
 """
 
 from __future__ import annotations

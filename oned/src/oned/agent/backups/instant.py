@@ -1,8 +1,8 @@
 """Captures the disks and firmware state of a VM at one instant, for a backup or a copy of the VM.
 
 One backup job of libvirt captures several disks of a running guest atomically. Others, as on Ceph,
-each need a snapshot, their *checkpoint*. If that makes more than one command, the guest is paused
-during them. *State files* hold the UEFI variables and the TPM's state.
+each need a snapshot, their checkpoint. If that makes more than one command, the guest is paused
+during them.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Restores a *chain* (a full backup and its increments) to a VM's disks, or to a new image.
+"""Restores a chain (a full backup and its increments) to a VM's disks, or to a new image.
 
-A ``Replacement`` holds a disk's new content until it is committed. ``work`` holds the arguments of
-the leader's order, and ``attempt`` is this agent's run of it.
+A ``Replacement`` holds a disk's new content until it is committed.
 """
 
 from __future__ import annotations

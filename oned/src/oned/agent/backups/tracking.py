@@ -1,4 +1,4 @@
-"""Names and removes *checkpoints*: bitmaps or snapshots that track a disk's changes for backups.
+"""Names and removes checkpoints: bitmaps or snapshots that track a disk's changes for backups.
 
 Each has the random label of its backup in its name. So a disk that was copied, replaced or crashed
 either has exactly the changes since that backup, or has no valid checkpoint of that name.

@@ -1,8 +1,5 @@
 """Stores, merges, deletes and describes the backups in a repository, through an ``Archive``.
 
-A backup's *label* is chosen in advance, and its *source* is the repository's name for it. A *chain*
-is a full backup and its increments. A new backup waits in a local *staging* directory.
-
 No backup is changed in place. A merge adds a new one, and a later order deletes the old ones, after
 the log has recorded that. So a failure leaves at most a backup too many.
 """

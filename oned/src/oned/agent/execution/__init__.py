@@ -1,8 +1,6 @@
 """Ensures that an order is executed once, despite crashes and changes of leader.
 
-An *order* is the leader's request about one *subject*, a VM or an image. An *attempt* is one
-agent's run of it. A later order for the subject *supersedes* it. A zone's *history* is an ID that
-changes when the zone is restored.
+A later order for the same VM or image *supersedes* an earlier one.
 
 attempt        the context that an action gets; begin reading here
 action         the declaration of an action

@@ -1,7 +1,7 @@
-"""An *attempt*: one agent's run of a leader's order, under the lock of its VM or image.
+"""An attempt: one agent's run of a leader's order, under the lock of its VM or image.
 
-If the agent crashes, another attempt continues the order. It can read the *notes* that earlier
-attempts stored in the host's journal.
+If the agent crashes, another attempt continues the order. It can read the *journal notes* that
+earlier attempts stored in the host's journal.
 """
 
 from __future__ import annotations

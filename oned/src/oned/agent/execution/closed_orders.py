@@ -1,7 +1,7 @@
-"""Stores in one file which orders are *closed* (over), so that their journals can be deleted.
+"""Stores in one file which orders are closed (over), so that their journals can be deleted.
 
 ``Closed`` stands for all sequence numbers up to ``through``, except those in ``still_open``. They
-are counted per *history*, the zone's ID that changes with each restore.
+are counted per history, the zone's ID that changes with each restore.
 """
 
 from __future__ import annotations

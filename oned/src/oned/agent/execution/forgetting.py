@@ -1,8 +1,4 @@
-"""Deletes the journals of VMs and images that have ended, and unused lock files.
-
-A *journal* is the file with the latest orders for one VM or image. An order is *closed* once the
-leader has declared it over.
-"""
+"""Deletes the journals of VMs and images that have ended, and unused lock files."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The journal: a file for each *subject* (VM or image), with its latest orders and their results.
+"""The journal: a file for each subject (VM or image), with its latest orders and their results.
 
 An order with a higher sequence number supersedes the earlier ones. The numbers are counted per
-*history*, the zone's ID that changes with each restore. A ``Journal`` object acts for one order.
+history, the zone's ID that changes with each restore. A ``Journal`` object acts for one order.
 
 All agents on a host share the files, those of other versions too: add optional keys, and keep the
 keys that you do not know. The arguments of orders are left out, because they may be secret.

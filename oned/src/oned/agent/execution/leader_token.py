@@ -1,6 +1,6 @@
 """Stores the latest leader's token on the host, and refuses outdated leaders with ``Stale``.
 
-A token has the leader's Raft term and its zone's *history*. That is an ID to which each restore of
+A token has the leader's Raft term and its zone's history. That is an ID to which each restore of
 the zone appends a dot and a new part.
 """
 

@@ -1,8 +1,4 @@
-"""The host interface that tracks the changes of disks, copies them, and restores the copies.
-
-A *checkpoint* is a dirty bitmap in a qcow2 file. A *chain* is a full copy and its increments.
-Programs inherit ``lock``, so that it stays held for as long as they run.
-"""
+"""The host interface that tracks the changes of disks, copies them, and restores the copies."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""The host interface for Linux bridges, Open vSwitch bridges (*switches*) and their uplinks.
-
-An *uplink* is the device that connects a bridge to other hosts. Programs inherit ``lock``, so that
-it stays held for as long as they run.
-"""
+"""The host interface for Linux bridges, Open vSwitch bridges (switches) and their uplinks."""
 
 from __future__ import annotations
 

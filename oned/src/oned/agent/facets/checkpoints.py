@@ -1,7 +1,4 @@
-"""The host interface that saves a guest's memory to a file, and restores the guest from it.
-
-Programs inherit ``lock``, so that it stays held for as long as they run.
-"""
+"""The host interface that saves a guest's memory to a file, and restores the guest from it."""
 
 from __future__ import annotations
 

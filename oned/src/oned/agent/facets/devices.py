@@ -1,7 +1,6 @@
 """The host interface that changes the devices of a running libvirt domain.
 
-``xml`` is one element of the domain's ``<devices>``. Programs inherit ``lock``, so that it stays
-held for as long as they run.
+``xml`` is one element of the domain's ``<devices>``.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The host interface that inspects, copies and resizes disk files.
 
-The format is always given, and never probed. Programs inherit ``lock``, so that it stays held for
-as long as they run.
+The format is always given, and never probed.
 """
 
 from __future__ import annotations

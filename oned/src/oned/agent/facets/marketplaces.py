@@ -1,7 +1,6 @@
 """The host interface for the files of marketplace apps, on a web server or in an S3 bucket.
 
-Each call is safe to cancel. Programs inherit ``lock``, so that it stays held for as long as they
-run.
+Each call is safe to cancel.
 """
 
 from __future__ import annotations

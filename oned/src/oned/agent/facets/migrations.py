@@ -1,8 +1,4 @@
-"""The host interface that moves a running domain to another host, or its disks to other files.
-
-A *mirror* is libvirt's block copy job. A *checkpoint* is a file with a suspended guest's memory.
-Programs inherit ``lock``, so that it stays held for as long as they run.
-"""
+"""The host interface that moves a running domain to another host, or its disks to other files."""
 
 from __future__ import annotations
 

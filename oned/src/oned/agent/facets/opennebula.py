@@ -1,8 +1,5 @@
 """The host interface for what OpenNebula has left: qcow2 backing chains, checkpoints and iptables
 rules.
-
-A *checkpoint* is a file with a suspended guest's memory. Programs inherit ``lock``, so that it
-stays held for as long as they run.
 """
 
 from __future__ import annotations

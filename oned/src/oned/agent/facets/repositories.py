@@ -1,7 +1,4 @@
-"""The host interface for backups in a restic repository, or in a directory that rsync fills.
-
-A backup's *label* is chosen before it is stored, and its *source* is the repository's name for it.
-"""
+"""The host interface for backups in a restic repository, or in a directory that rsync fills."""
 
 from __future__ import annotations
 

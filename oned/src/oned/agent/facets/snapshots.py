@@ -1,7 +1,6 @@
 """The host interface for the disks and system snapshots of a running libvirt domain.
 
-A system snapshot stores the guest's memory and disks inside its qcow2 files. Programs inherit
-``lock``, so that it stays held for as long as they run.
+A system snapshot stores the guest's memory and disks inside its qcow2 files.
 """
 
 from __future__ import annotations

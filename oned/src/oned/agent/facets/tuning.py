@@ -1,7 +1,4 @@
-"""The host interface that changes the capacity and the limits of a running libvirt domain.
-
-Programs inherit ``lock``, so that it stays held for as long as they run.
-"""
+"""The host interface that changes the capacity and the limits of a running libvirt domain."""
 
 from __future__ import annotations
 

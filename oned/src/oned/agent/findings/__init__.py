@@ -1,6 +1,6 @@
 """Pure functions that evaluate the facts about one host.
 
-They return *findings*: messages that each describe a problem and, where possible, its fix.
+They return *host findings*: messages that each describe a problem and, where possible, its fix.
 
 readiness  the conditions that every report checks; begin reading here
 setup      versions, groups, qemu.conf and confinement

@@ -1,7 +1,6 @@
 """Checks whether a host can connect the NICs of a virtual network, and describes the problems.
 
-``need`` has the network's settings, and ``Interfaces`` the host's state. An *uplink* connects a
-bridge to other hosts: PHYDEV itself, or a VLAN or VXLAN device on it. ``is_switch`` means Open
+``need`` has the network's settings, and ``Interfaces`` the host's state. ``is_switch`` means Open
 vSwitch.
 """
 

@@ -1,7 +1,4 @@
-"""Checks how a host is installed: versions, groups, qemu.conf and AppArmor confinement.
-
-A *finding* is a message that describes a problem and its fix.
-"""
+"""Checks how a host is installed: versions, groups, qemu.conf and AppArmor confinement."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Decides whether a change to a network interface would cut the host itself off.
 
 A *use* is an address or route of the host, as a clause for messages: "eth0 has a route of the host
-(default)". An *uplink* connects a bridge to other hosts. ``ports`` are the bridge's current ports.
+(default)". ``ports`` are the bridge's current ports.
 """
 
 from __future__ import annotations

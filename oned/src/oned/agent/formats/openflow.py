@@ -11,8 +11,8 @@ Tags, learning and flooding thus stay the switch's work, and every frame passes 
 has a number: it is its OpenFlow port and its conntrack zone, and the next one is ``<tap>+vm``.
 A packet that no flow passes on is dropped.
 
-A ``_Flow`` is a tuple of table, priority, match and actions. A *service* is an IP protocol with a
-port or ICMP type.
+A ``_Flow`` is a tuple of table, priority, match and actions. An *IP service* is an IP protocol with
+a port or ICMP type.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Moves UEFI variables between the files of different builds of EDK2, the firmware behind OVMF.
 
-Such a file is a firmware volume that begins with a *store*: a header, and then a log of *records*,
-each with one version of a variable. A *template* is the file that a firmware's new VMs begin with.
+Such a file is a firmware volume that begins with a *store*: a header, and then a log of *variable
+records*, each with one version of a variable. A *firmware template* is the file that a firmware's
+new VMs begin with.
 """
 
 from __future__ import annotations

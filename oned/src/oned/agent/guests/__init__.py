@@ -1,7 +1,6 @@
 """Starts and stops the domains of VMs, and provides what a guest needs to boot.
 
-A domain is *halted* if it exists but is paused, asleep or crashed. The *context CD* is the ISO
-image from which a guest reads its configuration.
+A domain is *halted* if it exists but is paused, asleep or crashed.
 
 machines       the basic actions on VMs; begin reading here
 adopted_firmware

@@ -1,4 +1,4 @@
-"""Describes and resumes *halted* domains: those that are paused, asleep or crashed."""
+"""Describes and resumes halted domains: those that are paused, asleep or crashed."""
 
 from __future__ import annotations
 

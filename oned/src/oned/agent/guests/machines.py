@@ -1,8 +1,6 @@
 """The basic actions on VMs: prepare, boot, stop, restart, save and clean up.
 
-``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it. The
-host's *journal* keeps notes about the order across crashes. Each action inspects the host first, so
-it can continue an interrupted attempt.
+Each action inspects the host first, so it can continue an interrupted attempt.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Implements the agent's host interfaces on a real host, with programs, libvirt and system calls.
 
 Begin reading at ``Linux`` below, which implements ``oned.agent.system.System``, and at
-``programs``, which runs commands. A *facet* is one of the further interfaces in
+``programs``, which runs commands. A facet is one of the further interfaces in
 ``oned.agent.facets``. The module of the same name here implements it, and returns the
 implementation from its function ``facet``.
 

@@ -1,8 +1,4 @@
-"""Backs up disks: through libvirt's backup job while a guest runs, and otherwise with qemu-img.
-
-A *checkpoint* is a dirty bitmap in a qcow2 file. A *chain* is a full copy and its increments.
-Programs inherit ``lock``, so that it stays held for as long as they run.
-"""
+"""Backs up disks: through libvirt's backup job while a guest runs, and otherwise with qemu-img."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
-"""Reads and changes Linux bridges, Open vSwitch bridges (*switches*), and VLAN and VXLAN devices.
+"""Reads and changes Linux bridges, Open vSwitch bridges (switches), and VLAN and VXLAN devices.
 
-A Linux bridge that is ready costs no process and needs no sudo. Programs inherit ``lock``, so that
-it stays held for as long as they run.
+A Linux bridge that is ready costs no process and needs no sudo.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Saves a guest's memory to a file, the *checkpoint*, and restores it, with virsh."""
+"""Saves a guest's memory to a file, the checkpoint, and restores it, with virsh."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Hotplugs the devices of a running libvirt domain, through virsh.
 
-``xml`` is one element of the domain's ``<devices>``. Programs inherit ``lock``, so that it stays
-held for as long as they run.
+``xml`` is one element of the domain's ``<devices>``.
 """
 
 from __future__ import annotations

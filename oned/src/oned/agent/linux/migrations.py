@@ -1,9 +1,4 @@
-"""Migrates domains and mirrors their disks, through virsh.
-
-A *mirror* is libvirt's block copy job. A *checkpoint* is a file with a suspended guest's memory. A
-*layer* is one file of a qcow2 chain in OpenNebula's layout, such as ``disk.0.snap/3``. Programs
-inherit ``lock``, so that it stays held for as long as they run.
-"""
+"""Migrates domains and mirrors their disks, through virsh."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
 """Backup datastores, through rsync and restic, in the layout that OpenNebula's drivers use.
 
-The classes implement ``oned.agent.facets.repositories.Archive``. A backup's *label* is chosen
-before it is stored. Its *source* is its name in the repository: a directory, or the short ID of a
-restic snapshot.
+The classes implement ``oned.agent.facets.repositories.Archive``.
 """
 
 from __future__ import annotations

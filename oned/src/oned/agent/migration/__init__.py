@@ -1,8 +1,8 @@
 """The hosts' part of a VM's migration.
 
-The *handover* is the point from which the VM belongs to the target. A domain arrives paused. It may
-run on its target only after the source has durably recorded the handover, and on its source only
-without that record. So no failure lets it run on both.
+The *migration handover* is the point from which the VM belongs to the target. A domain arrives
+paused. It may run on its target only after the source has durably recorded the handover, and on its
+source only without that record. So no failure lets it run on both.
 
 source       sends a running domain to another host; begin reading here
 target       receives a VM, and then activates or discards it

@@ -1,8 +1,8 @@
 """The source host's record of a live migration: empty files in the VM's directory.
 
-A *marker* file says that the move has begun. The *handover*, from which the VM belongs to the
-target, renames it to the *receipt*. A rename works on a full disk, and the files outlive a lost
-journal.
+A file, the *handover marker*, says that the move has begun. The handover, from which the VM belongs
+to the target, renames it to the receipt. A rename works on a full disk, and the files outlive a
+lost journal.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Moves the disks of a running domain to another datastore of its host.
 
-All disks are first *mirrored* by libvirt's block copy, which can be undone. Then the *handover* is
+All disks are first *mirrored* by libvirt's block copy, which can be undone. Then the handover is
 recorded, after which the move can only be completed. The disks switch to their copies one by one,
 each with a record of its own. A record precedes its switch, so a mirror must never lag: if the host
 dies between them, the copy is the disk.

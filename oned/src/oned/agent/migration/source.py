@@ -1,7 +1,4 @@
-"""Live-migrates a domain to another host. Once begun, that needs no leader.
-
-The *handover* is the durable record on this host that the VM now belongs to the target.
-"""
+"""Live-migrates a domain to another host. Once begun, that needs no leader."""
 
 from __future__ import annotations
 

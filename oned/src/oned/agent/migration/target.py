@@ -1,7 +1,4 @@
-"""The target host's steps of a migration: receive a VM, then adopt (activate) or discard it.
-
-``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
-"""
+"""The target host's steps of a migration: receive a VM, then adopt (activate) or discard it."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Connects the NICs of guests to the host's network, and enforces their security groups.
 
-A *tap* is the host's device for a NIC, which libvirt creates. A *link* holds a virtual network's
-settings for its bridge. An *uplink* connects a bridge to other hosts.
+A *tap* is the host's device for a NIC, which libvirt creates. A *bridge link* holds a virtual
+network's settings for its bridge.
 
 Begin reading here: an action calls ``before`` and ``after`` around adding a NIC, and ``clean``
 after removing it.

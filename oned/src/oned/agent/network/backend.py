@@ -1,7 +1,7 @@
 """The network backends: the steps around the creation and removal of a NIC's tap device.
 
 ``Backend`` changes nothing, ``Bridged`` manages a bridge, and ``Switched`` adds the steps for Open
-vSwitch. An *uplink* connects a bridge to other hosts. A *filtered* NIC has firewall rules.
+vSwitch. A *filtered* NIC has firewall rules.
 """
 
 from __future__ import annotations

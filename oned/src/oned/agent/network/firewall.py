@@ -1,8 +1,8 @@
 """Stores and loads the host's security group rules, and lets no guest run without its rules.
 
-The *record* is the file firewall.json, with the leader's latest rule set. One *filter* covers all
-Linux bridges, and each bridge of Open vSwitch has its own. A filter that cannot be loaded stops
-only the guests that need it.
+The *firewall record* is the file firewall.json, with the leader's latest rule set. One filter
+covers all Linux bridges, and each bridge of Open vSwitch has its own. A filter that cannot be
+loaded stops only the guests that need it.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""A *segment*: a bridge that several VMs share, with its *record*, a JSON file on the host.
+"""A bridge that several VMs share (*network segment*), and its record, a JSON file on the host.
 
-A *link* is a version of a network's settings, including its *uplink*: the physical, VLAN or VXLAN
+A link is a version of a network's settings, including its uplink: the physical, VLAN or VXLAN
 device that leads to other hosts. The record has the latest link of each network on the bridge, so
 that an order with older settings does not undo an update.
 

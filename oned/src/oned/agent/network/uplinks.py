@@ -1,4 +1,4 @@
-"""Manages a bridge's *uplink* to other hosts: PHYDEV itself, or a VLAN or VXLAN device on it."""
+"""Manages a bridge's uplink to other hosts: PHYDEV itself, or a VLAN or VXLAN device on it."""
 
 from __future__ import annotations
 

@@ -1,9 +1,7 @@
 """Defines the messages between a zone's leader and the agent on a host.
 
-An *order* asks a host to do some *work*, such as a boot, exactly once; the host records it in a
-*journal*. Its *subject* is the VM or image that it concerns. A *query* is safe to repeat, and is
-not recorded. Both return a ``Result``. A *report* describes the host and its domains. The *leader
-token* lets a host reject a former leader.
+An order asks a host to do some work, such as a boot, exactly once, and a query is safe to repeat.
+Both return a ``Result``. A *host report* describes the host and its domains.
 
 Begin with ``Order`` and ``Result`` below. ``wire`` has the transport, and the other modules add the
 types of one feature each. This is the only part of the agent that ``oned.resources`` imports.

@@ -1,4 +1,4 @@
-"""The orders that *adopt* a VM or an image: they take over what OpenNebula created on a host."""
+"""The orders that adopt a VM or an image: they take over what OpenNebula created on a host."""
 
 from __future__ import annotations
 

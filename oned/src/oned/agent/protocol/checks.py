@@ -1,7 +1,7 @@
 """The query ``check``: what the zone will ask of a host, and what the host finds.
 
-A *finding* is one line that says what will not work. If a command fixes it, the line ends with that
-command. Findings name networks and datastores by their IDs, since tenants may choose the names.
+A finding is one line. If a command fixes the problem, the line ends with that command. Findings
+name networks and datastores by their IDs, since tenants may choose the names.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Defines how an order requests the lock of an LVM volume group, and how the leader grants it.
 
-The request is the order's progress message, so it reaches every leader that sends the order. A
-*ticket* identifies one request.
+The request is the order's progress message, so it reaches every leader that sends the order.
 """
 
 from __future__ import annotations

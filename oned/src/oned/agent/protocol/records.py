@@ -1,7 +1,6 @@
-"""Defines the messages that write VM records to hosts, and the *survey* that reads them back.
+"""Defines the messages that write VM records to hosts, and the survey that reads them back.
 
-A *VM record* is a *sealed* (encrypted) copy of a VM's definition, kept beside its disks. Hosts can
-read only its header.
+Hosts can read only a record's header.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Keeps the *roster*, the sealed list of the zone's hosts, and returns it to a restored zone."""
+"""Keeps the roster, the sealed list of the zone's hosts, and returns it to a restored zone."""
 
 from __future__ import annotations
 

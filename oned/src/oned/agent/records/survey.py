@@ -1,6 +1,6 @@
 """Lists the directories and domains of VMs on a host, a page at a time.
 
-A directory comes with its *record*, the encrypted description from which its VM can be recovered.
+A directory comes with its record, the encrypted description from which its VM can be recovered.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Writes a VM's *record*, its encrypted description for recovery, but never over a newer one.
+"""Writes a VM's record, its encrypted description for recovery, but never over a newer one.
 
-A ``Deposit`` is a record with its directory. Its *stamp* says how new it is. A *detached* record
-has a directory of its own, because its VM has no files.
+A ``Deposit`` is a record with its directory.
 
 Two hosts may write to one shared directory, and a lock there would outlive a dead host. So each
 writer first creates a temporary file that is named after its stamp, and then looks for others. It

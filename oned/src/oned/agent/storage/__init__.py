@@ -1,9 +1,8 @@
 """Storage on a host. Actions reach every backend through the functions below.
 
 A VM's ``Store`` is its directory. A ``Volume`` is one of its disks: a file in that directory, or an
-RBD image or logical volume outside it. A *placement* is a VM's stay on one host, and each has a
-higher *epoch* than the last. To *activate* shared storage records the epoch, which locks out
-earlier placements. To *publish* data is to write it under a temporary name and then rename it.
+RBD image or logical volume outside it. To *activate* shared storage records the epoch, which locks
+out earlier placements. To *publish* data is to write it under a temporary name and then rename it.
 
 Begin reading at ``interface``. Each subpackage (``files``, ``ceph``, ``lvm``) is one backend, and
 has a ``BACKEND`` that implements it. The other modules serve all backends. See

@@ -1,8 +1,8 @@
 """Creates, checks and deletes the directories of VMs.
 
 A restored zone reuses VM IDs, so a name does not tell whose directory it is. Its file ``.owner``
-does: it has the order's *subject*, a name of the VM that is never reused. A directory gets and
-loses its name in one rename, so it is never seen without that file.
+does: it has the order's subject, a name of the VM that is never reused. A directory gets and loses
+its name in one rename, so it is never seen without that file.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Creates disk files atomically, and deletes them.
-
-To *publish* a file is to write it under a temporary ``.part-`` name, sync it, and rename it.
-"""
+"""Creates disk files atomically, and deletes them."""
 
 from __future__ import annotations
 

@@ -1,9 +1,5 @@
 """The interfaces that a storage backend implements on a host, besides ``content.Content``.
 
-A *placement* is a VM's stay on one host, and each has a higher *epoch* than the last. To *activate*
-shared storage records the epoch there, which locks out earlier placements. A *checkpoint* tracks a
-disk's changes since a backup, and a *chain* is a full backup and its increments.
-
 Every method inspects first, so it can be killed anywhere and called again.
 """
 

@@ -1,6 +1,6 @@
 """Opens a user's URL without letting it reach the host's own services or a cloud's metadata.
 
-Loopback, link-local and cloud metadata addresses are *restricted*: they are refused unless they are
+Loopback, link-local and cloud metadata addresses are restricted: they are refused unless they are
 in one of the networks in ``safe_addresses``.
 """
 

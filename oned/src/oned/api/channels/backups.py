@@ -3,9 +3,9 @@
 Any server can answer, preferably a follower. A subprocess writes one backup at a time. The response
 carries its length and checksum, so that clients can detect truncation.
 
-A server with a sealing key adds the zone's files and *seals* (encrypts) the backup, always for its
+A server with a sealing key adds the zone's files and seals (encrypts) the backup, always for its
 own key. A client may ask for the plain database instead, as ``onedb fsck`` does, and gets no files
-then. A *deposit* is an encrypted file beside the sealing key, whose presence a client may require.
+then.
 """
 
 from __future__ import annotations

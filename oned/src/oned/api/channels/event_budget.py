@@ -1,7 +1,7 @@
 """Limits the memory and the connections that all subscribers of the event port share.
 
 The port has no login, so early subscribers must not be able to lock out later ones. When a limit is
-exceeded, the address that uses the most loses a subscriber. A *member* is one subscriber's
+exceeded, the address that uses the most loses a subscriber. A *budget member* is one subscriber's
 connection.
 """
 

@@ -1,7 +1,6 @@
 """Authentication and errors for the paths of the API's port that are not XML-RPC.
 
-A *session* is a credential string such as ``user:password``, and its *caller* is the authenticated
-user. Raising ``Refusal`` answers a request with an HTTP error.
+Raising ``Refusal`` answers a request with an HTTP error.
 """
 
 from __future__ import annotations

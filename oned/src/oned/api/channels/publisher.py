@@ -1,7 +1,7 @@
 """Publishes OpenNebula's events, about API calls and objects' state changes, over ZeroMQ.
 
 Subscribers name the topics that they want by prefix, so a message that nobody wants is never built.
-They share a *budget* of connections and memory, and some are *evicted* (disconnected) when it is
+They share a budget of connections and memory, and some are *evicted* (disconnected) when it is
 exceeded.
 """
 

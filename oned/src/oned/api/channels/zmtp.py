@@ -5,7 +5,7 @@ route has gone: it would wait forever. A PING with a TTL makes it reconnect afte
 But the next message cancels that timer, so every burst of messages must end with a PING. libzmq can
 only send them at an interval, which is why this module exists.
 
-All subscribers share a memory *budget* for subscriptions and queued messages. Exceeding it evicts
+All subscribers share a memory budget for subscriptions and queued messages. Exceeding it evicts
 (disconnects) a subscriber of the address that uses the most.
 """
 

@@ -11,8 +11,8 @@ public          never: it has no password
 
 Secrets are compared in constant time, and never stored: the caches use a keyed hash.
 
-A *caller* is an authenticated user with the groups in effect. ``version`` changes whenever a table
-that affects logins does, and cached sessions are then validated again.
+``version`` changes whenever a table that affects logins does, and cached sessions are then
+validated again.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Checks the secrets that need no waiting, login tokens and service tokens, and builds callers.
 
-A *caller* is an authenticated user with the groups in effect. A stored secret that this server
-cannot decrypt is *sealed*. It never works, since anyone with a copy of the database could send it.
+A stored secret that this server cannot decrypt never works as a credential, since anyone with a
+copy of the database could send it.
 """
 
 from __future__ import annotations

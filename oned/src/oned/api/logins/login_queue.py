@@ -1,8 +1,8 @@
 """The queue in which a server's login attempts wait until their secret may be checked.
 
-A *session* is ``user:secret``. An attempt needs the *turn* of its name at its address, which
-``guesses`` delays after wrong secrets. If many names have failed from the address, it needs the
-address's turn too. Right secrets wait like wrong ones, or a quick answer would give them away.
+An attempt needs the turn of its name at its address, which ``guesses`` delays after wrong secrets.
+If many names have failed from the address, it needs the address's turn too. Right secrets wait like
+wrong ones, or a quick answer would give them away.
 
 An attempt counts as wrong from the start of its check, so concurrent guesses gain nothing. If it is
 right, the next one follows at once.

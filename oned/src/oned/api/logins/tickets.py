@@ -11,7 +11,7 @@ second signature, without the password, which counts only once the user has a sl
 The signature also says whether a one-time code was given as a second factor. Without one, a ticket
 is valid only while its user neither has nor needs a second factor.
 
-A ticket's *holder* is its user, with the login token used and the *proof*: which factors the login
+A ticket's holder is its user, with the login token used and the *proof*: which factors the login
 has passed.
 """
 

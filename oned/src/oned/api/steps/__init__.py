@@ -7,6 +7,6 @@
 5. ``answer`` encodes errors, and records metrics.
 
 Start reading at ``request``, which has the values that pass between the steps: an *envelope* is an
-unparsed body with its HTTP context, and a *request* is the parsed call. ``system`` has the methods
-that take no session, such as ``system.multicall``.
+unparsed body with its HTTP context, and an *API request* is the parsed call. ``system`` has the
+methods that take no session, such as ``system.multicall``.
 """

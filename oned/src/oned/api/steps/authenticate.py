@@ -1,9 +1,9 @@
-"""Step 2 of an XML-RPC call: authenticates its *session*, the string with the credentials.
+"""Step 2 of an XML-RPC call: authenticates its session, the string with the credentials.
 
-The result is the *caller*, the user who is then charged for the call's CPU time.
+The result is the caller, the user who is then charged for the call's CPU time.
 
 A session is checked against this server's own database. So a server that does not lead may first
-have to *catch up*: wait until it has applied the leader's committed writes. The resulting
+have to catch up: wait until it has applied the leader's committed writes. The resulting
 *freshness*, a ``Tables`` value, tells the next step whether the database is known to be current.
 """
 

@@ -1,7 +1,7 @@
 """Step 4 of an XML-RPC call: runs its method on this server.
 
-A method's *handler* is the function that implements it, which ``oned.transactions`` may run more
-than once. A call's *event* describes it to hooks and ZeroMQ subscribers.
+A method's handler is the function that implements it, which ``oned.transactions`` may run more than
+once. A *call event* describes a call to hooks and ZeroMQ subscribers.
 """
 
 from __future__ import annotations

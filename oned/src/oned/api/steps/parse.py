@@ -1,8 +1,4 @@
-"""Step 1 of an XML-RPC call: parses the request body, and looks up its method.
-
-An *envelope* is the unparsed body with its HTTP context. The *session* is the call's first
-parameter, which holds the credentials.
-"""
+"""Step 1 of an XML-RPC call: parses the request body, and looks up its method."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Declares ``onevdc``, which manages virtual data centers (VDCs).
 
-A VDC gives groups access to its *members*: clusters, hosts, datastores and networks. ``tag`` is the
-XML name of a kind of member, such as HOST.
+``tag`` is the XML name of a kind of member, such as HOST.
 """
 
 from __future__ import annotations

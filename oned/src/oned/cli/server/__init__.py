@@ -1,8 +1,7 @@
 """The programs that run and administer a server: ``oned`` and ``onedb``.
 
-A *zone* is a set of servers that replicate one database. A *local zone* runs all of them on this
-machine, for trials and tests. A *solo* server runs without replication. A *sealed* backup is
-encrypted and signed, and includes the zone's keys and settings. Begin with ``main``.
+A *local zone* runs all servers of a zone on this machine, for trials and tests. Begin with
+``main``.
 
 main          the commands of ``oned``
 bootstrapping ``bootstrap``; ``joining``, ``inviting`` and ``hardening`` are alike

@@ -1,7 +1,4 @@
-"""Verifies and seals a backup, for ``onedb backup`` and as a subprocess of a server.
-
-To *seal* a backup is to add the server's keys and settings, and then encrypt and sign it.
-"""
+"""Verifies and seals a backup, for ``onedb backup`` and as a subprocess of a server."""
 
 from __future__ import annotations
 

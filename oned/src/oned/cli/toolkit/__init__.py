@@ -1,8 +1,7 @@
 """Builds and runs the API clients, such as ``onevm``, from their declarations.
 
-A *resource* is a kind of API object, such as VMs, and its *pool* is the list of those objects. A
-``Session`` is one command's connection to the API. A *template* is text in OpenNebula's ``NAME =
-value`` syntax. Begin with ``builder``.
+A resource is a kind of API object, such as VMs, and its pool is the list of those objects. A
+``Session`` is one command's connection to the API. Begin with ``builder``.
 
 builder     turns a ``Program`` into click commands
 inputs      turns command-line input into the parameters of a call

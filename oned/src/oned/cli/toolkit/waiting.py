@@ -1,6 +1,6 @@
 """Waits for the operations that a command starts on VMs, and reports on standard error.
 
-Before each call that may start one, the session notes the *position* of the VM's log. With that
+Before each call that may start one, the session notes the position of the VM's log. With that
 position, ``one.vm.outcome`` later says what became of this very call.
 """
 

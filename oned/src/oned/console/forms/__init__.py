@@ -1,9 +1,9 @@
 """The console's forms: the dialogs behind its buttons. Start reading at ``base``.
 
-Each is a subclass of ``Form``, declared in any module of this package. A form lists its *fields*,
-with the types that the API declares, and turns the user's answers into an API call. The call's real
-handler validates it, first in a *dry run* that commits nothing. Before the submit, the dialog shows
-*notes*, which inform, and a *warning*, which the user must accept.
+Each is a subclass of ``Form``, declared in any module of this package. A form lists its *form
+fields*, with the types that the API declares, and turns the user's answers into an API call. The
+call's real handler validates it, first in a *dry run* that commits nothing. Before the submit, the
+dialog shows *form notes*, which inform, and a *form warning*, which the user must accept.
 
 - ``base`` is the interface of a form, and ``fields`` has its fields.
 - ``dry_runs`` runs a call without committing it, for its refusal, warnings and use of quotas.
@@ -16,4 +16,7 @@ handler validates it, first in a *dry run* that commits nothing. Before the subm
   that choose a VM's system datastore.
 - The ``vm_*`` modules are about VMs, and each other module has the forms for the objects in its
   name.
+
+A form's ``fields`` yields its inputs, and its ``call`` returns the API call for the answers without
+sending it.
 """

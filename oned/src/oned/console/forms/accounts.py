@@ -1,8 +1,6 @@
 """Console forms for users and groups: accounts, SSH keys, passwords, quotas and cost.
 
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. ``self.id`` is the user or group to act on. *Notes* and the *warning* are texts
-that the dialog shows.
+``self.id`` is the user or group to act on.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""The form that imports a marketplace app: its images, and then a VM template that uses them.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""The form that imports a marketplace app: its images, and then a VM template that uses them."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
 """Console forms that make VMs survive their host: fence devices and restart policies.
 
 A *fence device* lets another host power a failed host off. The *restart policy* is HA_POLICY.
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Console forms that create, edit, schedule and run backup jobs. Each makes a single API call.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. *Notes* and the *warning* are texts that the dialog shows.
-"""
+"""Console forms that create, edit, schedule and run backup jobs. Each makes a single API call."""
 
 from __future__ import annotations
 

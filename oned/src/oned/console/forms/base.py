@@ -1,9 +1,8 @@
 """The base class of the console's forms: dialogs that turn a user's answers into an API call.
 
-A *stored* field is prefilled with a current value of the object that the form edits.
+A *stored field* is prefilled with a current value of the object that the form edits.
 
-``Refused`` is an error that the dialog shows beside a field. A *dry run* previews the call without
-committing it.
+``Refused`` is an error that the dialog shows beside a field.
 """
 
 from __future__ import annotations

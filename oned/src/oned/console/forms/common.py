@@ -1,8 +1,4 @@
-"""The console forms for renaming and deleting, which work alike for many kinds of objects.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""The console forms for renaming and deleting, which work alike for many kinds of objects."""
 
 from __future__ import annotations
 

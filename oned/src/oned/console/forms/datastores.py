@@ -2,9 +2,6 @@
 
 A *storage* is one choice of where the content is kept, such as NFS or LVM. It implies the drivers:
 DS_MAD manages images, and TM_MAD the disks of VMs.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
 """
 
 from __future__ import annotations

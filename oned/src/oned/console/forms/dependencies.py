@@ -1,6 +1,6 @@
 """Finds the objects that a user must be allowed to use, in order to use a template or a network.
 
-A *reference* is a model class, paired with the attributes that give an object's ID or name.
+A *model reference* is a model class, paired with the attributes that give an object's ID or name.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Works out which inbound traffic reaches the NICs of a VM or template.
 
 A NIC passes whatever any rule of any of its security groups allows. It passes everything if its
-network does not filter traffic. A NIC is *open* if all traffic from anywhere reaches it.
+network does not filter traffic. An *open NIC* is one that all traffic from anywhere reaches.
 """
 
 from __future__ import annotations

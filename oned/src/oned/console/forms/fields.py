@@ -1,8 +1,8 @@
 """Defines the input fields of the web console's forms.
 
 A field's *control* (its kind of input widget), bounds and validation follow from the API's
-attribute type. An *answer* is the text that the user enters. ``Refused`` is an error that the form
-shows, beside a field if it names one.
+attribute type. A *form answer* is the text that the user enters. ``Refused`` is an error that the
+form shows, beside a field if it names one.
 """
 
 from __future__ import annotations

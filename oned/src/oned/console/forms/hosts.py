@@ -1,8 +1,7 @@
 """Console forms that add hosts, take them out of service, and move the zone's leadership.
 
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. ``self.id`` is the host or server. *Notes* are sentences that the dialog shows.
-A server is *impaired* if a problem, such as a slow disk, makes it a poor leader.
+``self.id`` is the host or server. A server is *impaired* if a problem, such as a slow disk, makes
+it a poor leader.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Console forms that create images, set their persistence, and restore backups as templates.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""Console forms that create images, set their persistence, and restore backups as templates."""
 
 from __future__ import annotations
 

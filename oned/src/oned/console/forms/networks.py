@@ -1,9 +1,7 @@
 """Console forms for virtual networks and their address ranges.
 
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. ``self.id`` is the network, and ``item`` one of its ranges. *Notes* are
-sentences that the dialog shows. A range *inherits* the network's mask and gateway unless it has its
-own.
+``self.id`` is the network, and ``item`` one of its ranges. A range *inherits* the network's mask
+and gateway unless it has its own.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Forms that move a user to another group or transfer ownership, each in a single API call.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. *Notes* and the *warning* are texts that the dialog shows.
-"""
+"""Forms that move a user to another group or transfer ownership, each in a single API call."""
 
 from __future__ import annotations
 

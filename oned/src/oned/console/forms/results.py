@@ -1,10 +1,11 @@
 """Describes the VMs and templates that a form would create or change.
 
-A *dry run* runs the form's API call without committing it, and leaves *drafted* objects. The
-*result* for such a VM or template says whose SSH keys it has, which traffic reaches it, and who
-owns the objects that it uses. It tells the user nothing that the API would not.
+A dry run runs the form's API call without committing it, and leaves drafted objects. The *form
+result* for such a VM or template says whose SSH keys it has, which traffic reaches it, and who owns
+the objects that it uses. It tells the user nothing that the API would not.
 
-A *digest* is a hash of a form's results, without the IDs, addresses and names of new objects.
+A *result digest* is a hash of a form's results, without the IDs, addresses and names of new
+objects.
 """
 
 from __future__ import annotations

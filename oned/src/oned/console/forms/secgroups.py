@@ -1,7 +1,6 @@
 """Console forms for security groups and their rules. The API replaces all rules together.
 
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. ``item`` identifies the rule to edit, and is -1 for a new rule.
+``item`` identifies the rule to edit, and is -1 for a new rule.
 """
 
 from __future__ import annotations

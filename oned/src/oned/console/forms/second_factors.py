@@ -1,8 +1,4 @@
-"""Console forms that reset a user's second factor, or make one mandatory for a group.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""Console forms that reset a user's second factor, or make one mandatory for a group."""
 
 from __future__ import annotations
 

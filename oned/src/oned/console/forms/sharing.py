@@ -1,11 +1,7 @@
 """The Share form, which shares an object together with its dependencies.
 
-A *dependency* is an object that users also need access to, such as a template's image. A *selector*
-is an ACL rule's number for one user, one group or everybody. A *closed* (private) network cannot be
-used through rules for its cluster, such as those of VDCs.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. *Notes* are sentences that the dialog shows.
+A *dependency* is an object that users also need access to, such as a template's image. A *closed
+network* (a private one) cannot be used through rules for its cluster, such as those of VDCs.
 """
 
 from __future__ import annotations

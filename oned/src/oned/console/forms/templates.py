@@ -1,8 +1,4 @@
-"""Console forms that create a VM template from a few answers, or edit one as text.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""Console forms that create a VM template from a few answers, or edit one as text."""
 
 from __future__ import annotations
 

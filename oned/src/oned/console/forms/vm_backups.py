@@ -1,9 +1,4 @@
-"""Console forms that take, configure and restore a VM's backups.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. An incremental *chain* is a full backup followed by *increments*, each of which
-is a restore point.
-"""
+"""Console forms that take, configure and restore a VM's backups."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Console forms that copy a VM to another VM or a template, or one of its disks to an image.
 
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. ``item`` is a disk's ID. *Notes* are sentences that the dialog shows.
+``item`` is a disk's ID.
 """
 
 from __future__ import annotations

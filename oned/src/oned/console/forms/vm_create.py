@@ -2,9 +2,6 @@
 
 The call sends only the attributes that the user changes or the template lacks, as the ``extra``
 template.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
 """
 
 from __future__ import annotations

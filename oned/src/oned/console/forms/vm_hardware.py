@@ -1,8 +1,6 @@
 """Console forms that change a VM's size, disks, NICs and security groups.
 
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. ``item`` is the ID of the disk or NIC to act on. *Notes* and the *warning* are
-texts that the dialog shows.
+``item`` is the ID of the disk or NIC to act on.
 """
 
 from __future__ import annotations

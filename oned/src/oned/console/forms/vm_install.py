@@ -1,7 +1,6 @@
 """The console form that creates a VM without a template, to install a system from an ISO.
 
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it. A *profile* is the hardware that suits a guest system.
+A *profile* is the hardware that suits a guest system.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Console forms for a VM's boot order, screen, TPM and CPU model, which apply at its next start.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""Console forms for a VM's boot order, screen, TPM and CPU model, which apply at its next start."""
 
 from __future__ import annotations
 

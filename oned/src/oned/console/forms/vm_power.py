@@ -1,8 +1,4 @@
-"""Console forms for the actions of ``one.vm.action``, and for retrying a failed operation.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""Console forms for the actions of ``one.vm.action``, and for retrying a failed operation."""
 
 from __future__ import annotations
 

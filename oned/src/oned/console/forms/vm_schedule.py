@@ -1,8 +1,4 @@
-"""Console forms that add and delete a VM's scheduled actions.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""Console forms that add and delete a VM's scheduled actions."""
 
 from __future__ import annotations
 

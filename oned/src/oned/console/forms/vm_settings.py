@@ -1,8 +1,4 @@
-"""Console forms that rename, describe, lock and migrate a VM.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
-"""
+"""Console forms that rename, describe, lock and migrate a VM."""
 
 from __future__ import annotations
 

@@ -1,9 +1,6 @@
 """Console forms that take, revert to and delete a VM's system snapshots and disk snapshots.
 
 To revert or delete, ``item`` is the ID of the system snapshot, or of the snapshot's disk.
-
-A form is a dialog: ``fields`` yields its inputs, and ``call`` returns the API call for the answers
-without sending it.
 """
 
 from __future__ import annotations

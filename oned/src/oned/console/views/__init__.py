@@ -1,8 +1,8 @@
-"""The console's *views*: the JSON documents that pages subscribe to. Start reading at ``base``.
+"""The console's views: the JSON documents that pages subscribe to. Start reading at ``base``.
 
-Each view reads through a ``Viewer``, and so with the logged-in user's rights. Its *stamp* is a
-cheap value that changes whenever the view must be read again. A *row* is the summary of one object
-in a list, and a list's *groups* are the states or types by which it can be filtered.
+Each view reads through a ``Viewer``, and so with the logged-in user's rights. Its *view stamp* is a
+cheap value that changes whenever the view must be read again. A *list row* is the summary of one
+object in a list, and *list groups* are the states or types by which a list can be filtered.
 ``oned.console.live`` maps names to views.
 
 - ``pools`` declares the lists, ``summaries`` builds their rows, and ``columns`` extracts their

@@ -1,8 +1,4 @@
-"""Console views of the logged-in account, and of users and groups with their quotas.
-
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes. That user is the *viewer*.
-"""
+"""Console views of the logged-in account, and of users and groups with their quotas."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Console views of recent events: audited calls with the ends of their tasks, and failures.
 
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes. Its query may name a VM or a search term, and a *filter*: "changes",
-"refused" (only refused calls) or "failed" (only errors of VMs, and other objects' failed tasks).
+The view's query may name a VM or a search term, and a filter: "changes", "refused" (only refused
+calls) or "failed" (only errors of VMs, and other objects' failed tasks).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Console views that say which VMs would restart if their host failed, and why others would not.
 
-A VM's *outlook* is that prediction, and a *forecast* has the outlooks of one host's running VMs.
-Both depend on hosts, clusters and other users' VMs, so only administrators get them.
+A host's forecast has the outlooks of its running VMs. Both depend on hosts, clusters and other
+users' VMs, so only administrators get them.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Console views of backup jobs, and of how old each VM's last backup is.
-
-A *run* of a job backs up each of its VMs once. A *row* is the dict for one line of a table, and its
-*group* is the state by which the table can be filtered.
-"""
+"""Console views of backup jobs, and of how old each VM's last backup is."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The base class of *views*, the JSON documents that pages subscribe to, and their XML helpers."""
+"""The base class of views, the JSON documents that pages subscribe to, and their XML helpers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""*Columns*: functions that extract a value to search, filter or sort by from an object's XML.
+"""Columns: functions that extract a value to search, filter or sort by from an object's XML.
 
 They work on the stored text, without building a tree.
 """

@@ -2,8 +2,7 @@
 
 A month is a number, counted from January of the year 0.
 
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes. A *bill* is one VM's cost for one month.
+A *bill* is one VM's cost for one month.
 """
 
 from __future__ import annotations

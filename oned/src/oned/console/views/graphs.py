@@ -1,7 +1,6 @@
 """The monitoring samples of a VM or a host, as series for graphs.
 
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes. A *point* is a pair of time and value.
+A *point* is a pair of time and value.
 """
 
 from __future__ import annotations

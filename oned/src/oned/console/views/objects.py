@@ -1,8 +1,6 @@
 """The views of one image, datastore, marketplace app, security group or VM template.
 
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes. An object's *summary* is its row in a list, and its *sharing* says who may
-use it.
+An object's *summary* is its row in a list, and its *sharing* says who may use it.
 """
 
 from __future__ import annotations

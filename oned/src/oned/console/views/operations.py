@@ -1,10 +1,4 @@
-"""Console views of the work in progress on the VMs and images that the user may see.
-
-An *operation* is a change to a VM that takes several steps. An *order* is one action on a host.
-
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes.
-"""
+"""Console views of the work in progress on the VMs and images that the user may see."""
 
 from __future__ import annotations
 

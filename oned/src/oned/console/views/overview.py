@@ -1,8 +1,4 @@
-"""The views of the console's start page: capacity, problems, and what an empty zone lacks.
-
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes.
-"""
+"""The views of the console's start page: capacity, problems, and what an empty zone lacks."""
 
 from __future__ import annotations
 

@@ -1,11 +1,6 @@
 """Declares the console's lists: how each is searched, grouped, sorted and shown.
 
-A *group* is a state or type by which a list can be filtered. A *column* is a function that extracts
-one value from an object's stored XML.
-
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes. A ``Pool`` describes one list. Backups and other images are in separate
-lists.
+A ``Pool`` describes one list. Backups and other images are in separate lists.
 """
 
 from __future__ import annotations

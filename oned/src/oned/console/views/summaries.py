@@ -1,4 +1,4 @@
-"""Converts an object's XML into its *row*: the dict that the web console shows in a list.
+"""Converts an object's XML into its row: the dict that the web console shows in a list.
 
 A row has the object's ID and name, and its main figures. Its ``group``, if any, is a coarse state
 or type by which the list can be filtered, such as "running".

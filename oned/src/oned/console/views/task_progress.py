@@ -1,8 +1,4 @@
-"""Console views that follow *tasks*: the work that continues after a call was answered.
-
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes. A *handle* points to a task.
-"""
+"""Console views that follow tasks: the work that continues after a call was answered."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""The devices, snapshots, scheduled actions and backups of a VM, for its pages.
-
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes. A *row* is the dict for one line of a table.
-"""
+"""The devices, snapshots, scheduled actions and backups of a VM, for its pages."""
 
 from __future__ import annotations
 

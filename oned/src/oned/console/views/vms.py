@@ -1,8 +1,4 @@
-"""The views of one VM: its details, its placement, its screen, and the template of a new one.
-
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes.
-"""
+"""The views of one VM: its details, its placement, its screen, and the template of a new one."""
 
 from __future__ import annotations
 

@@ -1,9 +1,6 @@
-"""The views of the Zone page, which combine each server's own status report. They need no leader.
+"""The views of the Zone page, which combine each server's own status report.
 
-A server's *fitness* says whether faults (*impairments*) make it less fit to lead.
-
-A *view* computes JSON for the browser, with the rights of the logged-in user. It is read again when
-its ``stamp`` changes.
+They need no leader.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""The interface between the server and the drivers that act on hosts.
-
-An *order* is a stored action for a host, such as a boot, and a *query* is a request that is not
-stored. The *leader token* identifies the zone's history and the Raft term, so that a host can
-reject former leaders.
-"""
+"""The interface between the server and the drivers that act on hosts."""
 
 from __future__ import annotations
 

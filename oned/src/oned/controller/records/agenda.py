@@ -1,7 +1,7 @@
 """Tracks which VMs need their record rewritten, and in which order.
 
-A *record* is a sealed copy of a VM's definition beside its disks. VMs that have changed themselves
-are *urgent*. Others wait in a *backlog*, which is written at a limited rate.
+VMs that have changed themselves are urgent. Others wait in a *record backlog*, which is written at
+a limited rate.
 
 A *delayed* VM becomes due after ``DELAY_SECONDS``. A VM *on hold* waits until a restored zone has
 compared its database with its hosts.

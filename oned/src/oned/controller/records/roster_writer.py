@@ -1,4 +1,4 @@
-"""Keeps the *roster*, the sealed list of the zone's hosts, current on each hypervisor.
+"""Keeps the roster, the sealed list of the zone's hosts, current on each hypervisor.
 
 A host is asked once in each term, and again when the list changes. An idle zone sends nothing.
 """

@@ -1,9 +1,7 @@
 """Sends outdated VM records to their hosts in batches, and attaches records to orders.
 
-A *record* is a sealed copy of a VM's definition. Its *site* is the host and directory where it
-belongs, normally beside the disks. A *detached* record is outside the VM's own directory, so it has
-to be deleted separately. A *deposit* is the request to write one record. The *agenda* lists the VMs
-whose records are due.
+A VM record's site is normally beside the disks. A *record deposit* is the request to write one
+record. The *agenda* lists the VMs whose records are due.
 """
 
 from __future__ import annotations

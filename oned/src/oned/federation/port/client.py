@@ -1,7 +1,6 @@
 """Calls other zones. Only a zone's leader listens, so the address that answers is the leader's.
 
-A *succession* is a zone's new certificate, signed with its former key. A join *token* has the
-addresses of the federation's master, and the fingerprint of its certificate.
+A join token has the addresses of the federation's master, and the fingerprint of its certificate.
 """
 
 from __future__ import annotations

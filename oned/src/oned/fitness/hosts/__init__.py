@@ -1,7 +1,7 @@
 """Compares which hosts the servers reach over SSH, to tell a dead host from a server's bad route.
 
 A server that fails to log in to a host, or wants to fence it (power it off), sends its peers a
-*question*: a request to try that host too. The package is pure: ``oned.controller.host_probe`` does
+question: a request to try that host too. The package is pure: ``oned.controller.host_probe`` does
 the logins. Begin with ``reach``.
 
 - ``logins`` records this server's login attempts, and schedules the next ones

@@ -1,9 +1,8 @@
 """Records this server's test logins to hosts over SSH, and schedules the next attempts.
 
-A ``Trail`` is the history of attempts at one host. *Urgent* attempts, and those at hosts that a
-server has *asked* about, come first. A slow background *sweep* tries all other hosts. A *session*
-is a login that is kept open. Times are monotonic, and ``NEVER`` lies in the past, so an attempt due
-then is due immediately.
+A ``Trail`` is the history of attempts at one host. Urgent attempts, and those at hosts that a
+server has *asked* about, come first. A slow background *login sweep* tries all other hosts. Times
+are monotonic, and ``NEVER`` lies in the past, so an attempt due then is due immediately.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
-"""Defines *questions*, by which a server asks its peers to try logging in to a host.
+"""Defines questions, by which a server asks its peers to try logging in to a host.
 
 An answer repeats its question's timestamp, and is about attempts that began after the question
 arrived. So the order of attempts on different servers is known without comparing their clocks. A
 ``Board`` holds up to ``size`` open questions of one server. If there are more hosts to ask about,
-they take *turns* of ``turn_seconds``.
+they take turns of ``turn_seconds``.
 """
 
 from __future__ import annotations

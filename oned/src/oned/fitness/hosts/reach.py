@@ -1,7 +1,7 @@
 """Decides whether this server has lost hosts that others reach, and whether one may be fenced.
 
-Servers exchange *facts*: *questions*, which ask all servers to try an SSH login to a host, and the
-*answers*. A server asks about the hosts at which its own logins fail, and about those that it wants
+Servers exchange facts: questions, which ask all servers to try an SSH login to a host, and the
+answers. A server asks about the hosts at which its own logins fail, and about those that it wants
 to fence (power off).
 """
 

@@ -1,7 +1,7 @@
 """The steps that convert OpenNebula's objects, one module for each topic.
 
 Begin with ``run`` below, which gives their order. Each step takes the import's ``Workspace`` as
-``space``, and reports problems to it as *findings*. An *unsupported* object is made read-only.
+``space``, and reports problems to it as findings. An unsupported object is made read-only.
 
 A module's ``convert`` imports its objects in one pass. Objects that depend on the VMs, such as
 hosts and images, take two: ``read`` keeps them in memory, and ``store`` writes them afterwards. For

@@ -1,9 +1,6 @@
 """Rebuilds the address leases of imported networks from their holders.
 
-A *holder* is the VM, virtual router or reservation that uses an address, encoded as one number. An
-address is identified by its *index* in an address range. Addresses on hold stay on hold.
-
-A *reservation* is a network that has taken addresses from a parent network.
+An address is identified by its index in an address range. Addresses on hold stay on hold.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Creates an imported VM's *placement*: the row with its host, datastore, capacity and port.
+"""Creates an imported VM's placement: the row with its host, datastore, capacity and port.
 
 ``draft`` collects the rows that are written with the VM. ``uses`` collects the VM's claims on other
 objects.

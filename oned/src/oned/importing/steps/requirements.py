@@ -1,7 +1,7 @@
 """Reports placement expressions that depend on host attributes which nothing will refresh.
 
-OpenNebula's monitoring scripts (*probes*) do not run here. The database does not say whether a
-probe or an administrator has set an attribute, so both kinds are reported.
+OpenNebula's monitoring scripts (probes) do not run here. The database does not say whether a probe
+or an administrator has set an attribute, so both kinds are reported.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Converts one of OpenNebula's VMs. It changes no other object, so it can run in any process.
 
 ``Uses`` collects the VM's images, leases and host, which the parent process updates afterwards. A
-VM that cannot be managed here is reported as *unsupported*, and made read-only.
+VM that cannot be managed here is reported as unsupported, and made read-only.
 """
 
 from __future__ import annotations

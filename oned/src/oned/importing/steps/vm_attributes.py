@@ -1,8 +1,8 @@
 """Checks the attributes of a VM against our types, and puts them into canonical form.
 
 OpenNebula has already resolved them, so they include items that no user may write. Each item is
-checked separately, so that thousands of VMs can share cached results. A *fault* is a validation
-error or warning.
+checked separately, so that thousands of VMs can share cached results. An *import fault* is a
+validation error or warning.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Compares imported NICs and disks with those that OneZone would derive, and reports differences.
 
-A *link* is the bridge, VLAN and bandwidth settings that NICs get from an address range. A NIC's
-*own* settings are those in which it overrides its link.
+A NIC's own settings are those in which it overrides its link.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Access rules in OpenNebula's encoding: who may do what to which resources.
 
-A rule has four numbers. *user* and *zone* are a kind bit and an id, *resource* adds the bits
-of one or more object types, *rights* is a sum of ``Right``. Rules are evaluated in
+A rule has four numbers. ``user`` and ``zone`` are a kind bit and an id, ``resource`` adds the bits
+of one or more object types, and ``rights`` is a sum of ``Right``. Rules are evaluated in
 ``oned.model.access.rules`` and validated in ``oned.model.access.acl_validation``.
 """
 

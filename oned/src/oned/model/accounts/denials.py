@@ -1,4 +1,4 @@
-"""Stores *denials*: local revocations of a user's account or login tokens in a federation.
+"""Stores denials: local revocations of a user's account or login tokens in a federation.
 
 Only the master zone can change a user's row. A zone that cannot have it changed stores a denial
 instead, and applies it whenever it checks or shows the user. Later the master stores the denial's

@@ -1,8 +1,7 @@
 """The stored forms of a password of the ``core`` driver.
 
-A *digest* is OpenNebula's form: the password's SHA-256 in hex, or its SHA-1 in an old database.
-A *slow hash* is the salted Argon2id of that digest, so a digest can be converted without the
-password. It is a PHC string, ``$argon2id$v=19$m=19456,t=2,p=1$salt$hash``, whose algorithm is
+A *slow hash* is the salted Argon2id of a password's digest, so a digest can be converted without
+the password. It is a PHC string, ``$argon2id$v=19$m=19456,t=2,p=1$salt$hash``, whose algorithm is
 called ``argon2id-sha1`` if the digest was a SHA-1. No password matches any other stored text.
 
 Only these parameters, OWASP's minimum, are recognised, so stored text cannot ask for more work.

@@ -1,9 +1,9 @@
 """Quotas: limits and usage of users and groups, and the default limits of a zone.
 
-A quota is identified by its *item* (VM, DATASTORE, NETWORK or IMAGE), a *key* and a *metric*, such
-as MEMORY. The key is the ID of the datastore, network or image. For VMs it is a list of cluster
-IDs, or empty for the entire zone. The XML has one *section* for each of the four items. A limit of
--1 means the default, and -2 unlimited.
+A quota is identified by its *quota item* (VM, DATASTORE, NETWORK or IMAGE), a *quota key* and a
+*quota metric*, such as MEMORY. The key is the ID of the datastore, network or image. For VMs it is
+a list of cluster IDs, or empty for the entire zone. The XML has one section for each of the four
+items. A limit of -1 means the default, and -2 unlimited.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Finds the credentials in a row, so that they can be encrypted one by one.
 
 Only the secret values are replaced. So XML and JSON stay valid, SQL can still search them, and a
-lost key costs nothing but those values. ``at_rest`` explains the *markers* that replace them.
+lost key costs nothing but those values. ``at_rest`` explains the markers that replace them.
 
 Most functions take a text and a function ``hide``. They return the text with each credential
 replaced by ``hide(credential)``.

@@ -1,6 +1,6 @@
 """The audit trail: who did what, through which interface, and from where.
 
-A *record* describes one call. A *note* is the record of a call that changed nothing, such as a
+A record describes one call. An *audit note* is the record of a call that changed nothing, such as a
 login. ``oned.transactions.audit`` creates both. Begin reading at ``records``.
 
 records     how a record is stored and shown

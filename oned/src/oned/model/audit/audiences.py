@@ -1,4 +1,4 @@
-"""Decides what a *tenant*, a user outside the group oneadmin, sees of an audit record.
+"""Decides what a tenant, a user outside the group oneadmin, sees of an audit record.
 
 Tenants see their own calls, and the calls about their objects. A group's administrators also see
 the calls about the group and its objects, and the changes of its users' accounts. An object counts

@@ -1,7 +1,7 @@
 """Compares rows before and after a change, and describes each object for the audit record.
 
-A *fact* is a named value of an object: ``facts`` declares them. The limits here apply only to what
-grants no right, so padding cannot push a change of rights out of a record.
+An *audit fact* is a named value of an object: ``facts`` declares them. The limits here apply only
+to what grants no right, so padding cannot push a change of rights out of a record.
 """
 
 from __future__ import annotations

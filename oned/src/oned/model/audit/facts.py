@@ -1,4 +1,4 @@
-"""Declares the *facts* that the audit trail compares: the named values that a row holds.
+"""Declares the facts that the audit trail compares: the named values that a row holds.
 
 A fact is a value for JSON, an ``Account``, a set of either, or a ``Secret`` or ``Label``. An
 object's facts come from its own row (``OF_OBJECTS``), and from rows of other tables

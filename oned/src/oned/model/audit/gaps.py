@@ -1,8 +1,8 @@
 """Records the periods in which auditing was turned off.
 
-Such a *gap* begins with a record ``audit.off``, and ends with ``audit.on``. Each server has its own
-setting, so there are two types. *Changes* are not recorded while the leader has auditing off.
-*Other calls*, such as logins, are not recorded by any server that has it off.
+Such a gap begins with a record ``audit.off``, and ends with ``audit.on``. Each server has its own
+setting, so there are two types. Changes are not recorded while the leader has auditing off. *Other
+calls*, such as logins, are not recorded by any server that has it off.
 
 One row lists the open gaps, so they outlast restarts, failovers and the trimming of the trail.
 """

@@ -1,4 +1,4 @@
-"""Builds the audit record that begins a new *history*: the zone's life after a restore.
+"""Builds the audit record that begins a new history: the zone's life after a restore.
 
 A *collector*, a client that fetches the records in ID order, may hold any ID of the abandoned
 history, even one that no surviving database has. So the new IDs start at the time in microseconds:

@@ -1,9 +1,9 @@
 """Decides whose audit records are deleted when the trail is full: those of its largest users.
 
-The space is divided equally among groups, and within a group among *shares*. Each user has two: one
-for changes, and one for notes, the records of calls that changed nothing. Unused space goes to the
-others. So a flood displaces only its own records, even if a group's administrator spreads it over
-many users.
+The space is divided equally among groups, and within a group among *audit shares*. Each user has
+two: one for changes, and one for notes, the records of calls that changed nothing. Unused space
+goes to the others. So a flood displaces only its own records, even if a group's administrator
+spreads it over many users.
 """
 
 from __future__ import annotations

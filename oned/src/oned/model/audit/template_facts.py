@@ -1,8 +1,7 @@
 """Decides how much an audit record may say about each attribute of a template.
 
-This applies to the templates of users, groups, VDCs and security groups. A *fact* is a named value
-that is compared before and after a change. It is recorded in full, unless it is wrapped in
-``Secret`` or ``Label``.
+This applies to the templates of users, groups, VDCs and security groups. A fact is recorded in
+full, unless it is wrapped in ``Secret`` or ``Label``.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """The building blocks of API methods: declarations, the call context, changes and failures.
 
-A method's *handler* is a plain function without I/O, and one run of it is a *decision*. It reads
-through a ``Call``, and collects its writes in a ``Draft``. These become the call's *change*: the
-SQL statements of one Raft log entry. A handler refuses a call by raising ``Failure``.
+A method's *handler* is a plain function without I/O, and one run of it is a decision. It reads
+through a ``Call``, and collects its writes in a ``Draft``. These become the call's change: the SQL
+statements of one Raft log entry. A handler refuses a call by raising ``Failure``.
 
 Begin reading at ``call``, and then ``draft``.
 

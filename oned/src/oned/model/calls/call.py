@@ -1,10 +1,7 @@
 """The context of a decision: the caller, the data it may read, and the resulting change.
 
-A *decision* is one run of a method's handler, and its *change* is the SQL statements that it wants
-replicated. Decisions use no I/O or clock, so they are deterministic. They can be repeated after a
-conflict, and tested without a server.
-
-The zone's *level* is a version number that determines which features and stored formats it may use.
+Decisions use no I/O or clock, so they are deterministic. They can be repeated after a conflict, and
+tested without a server.
 """
 
 from __future__ import annotations

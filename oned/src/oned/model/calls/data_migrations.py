@@ -1,6 +1,5 @@
 """Data migrations: they convert stored rows to a new format, in batches, through the Raft log.
 
-The zone's *level* is a version number that determines which features and stored formats it may use.
 The log entry that raises the level adds a *progress row* for each automatic migration. A batch
 updates that row in the same entry as the rows that it converts, so the next leader, or a restored
 backup, resumes at the right place. The last batch deletes the row. A new zone has none.

@@ -1,13 +1,11 @@
 """Collects the writes of a method's handler in a ``Draft``, and renders them as SQL.
 
-The statements become the call's *change*, which is replicated as one log entry after the handler
+The statements become the call's change, which is replicated as one log entry after the handler
 returns. A *reaction* is a callback by which one resource responds to an event of another, in the
-same draft. A *derived* row is computed from an object whenever the object is written. Generators of
-type ``Steps`` yield the cost of each step, so that the server can pause them.
+same draft. Generators of type ``Steps`` yield the cost of each step, so that the server can pause
+them.
 
-A change is *pending* from when it is proposed until it is applied. A handler that reads a row with
-a pending change waits for it, and runs again. The zone's *level* is a version number that
-determines which features and stored formats it may use.
+A handler that reads a row with a pending change waits for it, and runs again.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Defines ``Failure``, and builds the common failures with OpenNebula's codes and texts.
 
-The builders return the exception, and the caller raises it. A failure's *kind* tells the client
-whether to retry, its *attribute* names the input at fault, and its *reason* is an everyday
-explanation for the console.
+The builders return the exception, and the caller raises it. A failure's kind tells the client
+whether to retry, its attribute names the input at fault, and its reason is an everyday explanation
+for the console.
 """
 
 from __future__ import annotations

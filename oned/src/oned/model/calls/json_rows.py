@@ -2,9 +2,6 @@
 
 A ``JsonRows`` is like a dictionary: each value is a row, whose name is a common prefix plus the
 key.
-
-A *draft* collects the writes of one API call, which are committed later as one transaction. A
-*pending* change is another call's write that is still being replicated.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 Each resource's module registers its methods here; ``oned.api.dispatcher`` reads the
 declaration and knows no method by name. Introspection is answered from the same declarations.
-
-The zone's *level* is a version number that determines which features and stored formats it may use.
 """
 
 from __future__ import annotations

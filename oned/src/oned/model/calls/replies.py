@@ -1,8 +1,7 @@
 """Encodes and decodes the HTTP headers of a reply: its warnings, or the details of a failure.
 
-A failure's *kind* tells whether to retry, its *attribute* names the input at fault, and its
-*reason* is an everyday explanation. They are headers, because programs that unpack the result array
-would fail on another element.
+These are a failure's kind, the attribute at fault, and an everyday explanation of the reason. They
+are headers, because programs that unpack the result array would fail on another element.
 """
 
 from __future__ import annotations

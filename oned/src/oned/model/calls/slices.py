@@ -1,9 +1,8 @@
 """Splits work that is too long for one turn of the event loop, in a handler that cannot await.
 
 The work is a generator of type ``Steps``, which yields the cost of each step: see ``Call.sliced``.
-A *slice* is the work between two pauses. If the work does not end within one slice, the handler is
-aborted with ``Unfinished``. The server runs the rest with pauses, and runs the handler again, which
-now finds the result.
+If the work does not end within one slice, the handler is aborted with ``Unfinished``. The server
+runs the rest with pauses, and runs the handler again, which now finds the result.
 """
 
 from __future__ import annotations

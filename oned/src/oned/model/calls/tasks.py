@@ -1,8 +1,8 @@
-"""Links a call to its *tasks*: the work that continues after the call has been answered.
+"""Links a call to its *call tasks*: the work that continues after the call has been answered.
 
-A VM's tasks begin and end in its log. Those of other objects have a row in ``TASKS``. A *handle*
-points to the log line or the row. The call's audit record and its receipt store the handles, so
-nothing is ever matched by time.
+A VM's tasks begin and end in its log. Those of other objects have a row in ``TASKS``. A *task
+handle* points to the log line or the row. The call's audit record and its receipt store the
+handles, so nothing is ever matched by time.
 """
 
 from __future__ import annotations

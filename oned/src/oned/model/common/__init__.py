@@ -1,8 +1,8 @@
 """The methods and checks that resources share.
 
-A *resource* is a kind of API object. It describes itself in a ``Resource``, from which its *verbs*
-are built: common methods such as ``info`` and ``update``. Only administrators may set a
-*restricted* attribute. To *seal* an attribute is to encrypt it.
+Each resource describes itself in a ``Resource``, from which its *verbs* are built: common methods
+such as ``info`` and ``update``. Only administrators may set a *restricted* attribute. To seal an
+attribute is to encrypt it.
 
 Begin reading at ``resource``, and then ``verbs``.
 

@@ -1,12 +1,10 @@
 """Records whether an administrator wrote the privileged values of an object.
 
 A *privileged* value takes effect with the rights of the user who later uses the object, such as a
-path on a host in a VM template. It is *trusted* only if an administrator wrote it, and neither a
-copy nor a new owner changes that. By default, the values of an object that administrators own are
+path on a host in a VM template. It is trusted only if an administrator wrote it, and neither a copy
+nor a new owner changes that. By default, the values of an object that administrators own are
 trusted. The table ``AUTHORS`` has a row only for objects where the default is wrong. ``Values`` are
 pairs of an attribute's path and its value.
-
-A *draft* collects the writes of one API call, which are committed later as one transaction.
 """
 
 from __future__ import annotations

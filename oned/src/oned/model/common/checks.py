@@ -1,7 +1,7 @@
 """Validates the values in a user's template. An empty value counts as not given.
 
 An invalid value raises ``Failure``. A value that is accepted but does not apply as written causes a
-*warning*, which an object keeps in its attribute TEMPLATE_WARNING. The arguments ``stored`` hold
+warning, which an object keeps in its attribute TEMPLATE_WARNING. The arguments ``stored`` hold
 values that were accepted earlier. ``old`` selects the faults that are refused in those, and ``new``
 the faults that are refused in all others.
 """

@@ -1,9 +1,9 @@
 """Declares the attributes that an update keeps if it omits them, and restores them.
 
-A *guard* is an attribute that protects something, such as a second factor or a spoofing filter. It
-ends only when an update names it, for example with an empty value. Secrets that the caller cannot
-read are kept in the same way, because a client could not send them back, and so are the
-``GENERATED`` values.
+A *guard attribute* protects something, such as a second factor or a spoofing filter. It ends only
+when an update names it, for example with an empty value. Secrets that the caller cannot read are
+kept in the same way, because a client could not send them back, and so are the ``GENERATED``
+values.
 
 Some attributes are left out on purpose. GROUP_DN, OIDC_GROUP, SAFE_DIRS and VM_USE_OPERATIONS grant
 access, so omitting them must revoke it. RESTRICTED_DIRS and KEEP_LAST have safe defaults. So do a

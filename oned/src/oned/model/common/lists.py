@@ -1,7 +1,6 @@
 """Builds the queries for lists of objects: filters, ranges, pages, and what a caller may see.
 
-A ``Chosen`` is a *selection*: the conditions, order and page of one list. An object's *body* is its
-stored XML.
+A ``Chosen`` is a *selection*: the conditions, order and page of one list.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The methods of resources that have an owner: chmod, chown, lock and unlock.
-
-A *draft* collects the writes of one API call, which are committed later as one transaction.
-"""
+"""The methods of resources that have an owner: chmod, chown, lock and unlock."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Finds and compares *restricted* attributes, which only administrators may set in a template.
+"""Finds and compares restricted attributes, which only administrators may set in a template.
 
-They are named by *paths*: NAME, VECTOR/ITEM, or ``VECTOR/*`` for an entire vector.
+They are named by *attribute paths*: NAME, VECTOR/ITEM, or ``VECTOR/*`` for an entire vector.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Encrypts (*seals*) secret attributes with the zone's key, of which every server has a copy.
+"""Encrypts (seals) secret attributes with the zone's key, of which every server has a copy.
 
-The database never holds the key, only its *mark*: a constant encrypted with it. A server with the
-wrong key detects that, and refuses to write values that no other server could read. Former keys are
-stored encrypted with the current one, so that what they have encrypted stays readable.
+The database never holds the key, only its *key mark*: a constant encrypted with it. A server with
+the wrong key detects that, and refuses to write values that no other server could read. Former keys
+are stored encrypted with the current one, so that what they have encrypted stays readable.
 """
 
 from __future__ import annotations

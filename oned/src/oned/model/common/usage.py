@@ -1,7 +1,4 @@
-"""Counts what users and groups use, and enforces their quotas.
-
-A *draft* collects the writes of one API call, which are committed later as one transaction.
-"""
+"""Counts what users and groups use, and enforces their quotas."""
 
 from __future__ import annotations
 

@@ -4,8 +4,7 @@ A group may use thousands of persistent images, and each new VM rewrites the gro
 Below zone level 4, all usage is in that XML. From then on, an amount moves to a row when it
 changes, or by a data migration.
 
-``holder`` says whether an ID is a user's or a group's. A *draft* collects the writes of one API
-call, which are committed later as one transaction.
+``holder`` says whether an ID is a user's or a group's.
 """
 
 from __future__ import annotations

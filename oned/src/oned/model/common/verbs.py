@@ -1,10 +1,8 @@
-"""The methods (*verbs*) that resources have in common, built from a ``Resource``.
+"""The methods (verbs) that resources have in common, built from a ``Resource``.
 
 Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``). Handlers refuse a call by
 raising ``Failure``. Those that return ``Steps`` are generators, so that the server can pause long
-work. A *restricted* attribute is one that only administrators may set.
-
-A *draft* collects the writes of one API call, which are committed later as one transaction.
+work.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
 """Defines the rows that the zones of a federation store, and the messages that they exchange.
 
 A federation is a set of zones that share users, groups, ACL rules, VDCs and marketplaces. The
-*master* zone changes these *shared rows*, and its *slaves* copy them. All other rows are *local*.
-An *epoch* is a period in which one zone is the master. A *branch* is one history of the shared
-rows: a forced promotion or a restore of the master begins a new one. The federation's *level* is
-the version of its rows and messages.
+master zone changes these *shared rows*, and its slaves copy them. The *federation level* is the
+version of its rows and messages.
 
 Begin with ``membership``, then read ``log`` and ``messages``.
 

@@ -2,8 +2,8 @@
 
 The master appends a record in the Raft entry that makes the change, and a slave in the entry that
 copies it. So the last record, the *head*, is a slave's replication cursor, and a promoted slave can
-serve the log. A slave that cannot continue from its cursor copies a *snapshot* of all shared rows,
-page by page. A *branch* is one history of the log. An *epoch* is a period with one master.
+serve the log. A slave that cannot continue from its cursor copies a snapshot of all shared rows,
+page by page.
 """
 
 from __future__ import annotations

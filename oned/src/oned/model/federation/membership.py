@@ -1,8 +1,7 @@
 """Defines and reads a zone's ID and role in a federation, the members, and the invitations.
 
-Zones identify each other by their certificates. A *succession* replaces a zone's certificate, and
-an *expulsion* revokes it. An *epoch* is a period in which one zone is the master. The federation's
-*level* is the version of its shared rows and messages.
+Zones identify each other by their certificates. A succession replaces a zone's certificate, and an
+*expulsion* revokes it.
 """
 
 from __future__ import annotations

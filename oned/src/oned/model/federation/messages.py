@@ -1,7 +1,6 @@
 """Defines the requests and replies between zones, and the interface that sends them.
 
-Each message between members carries its sender's *epoch*, which names the master. A *succession* is
-a zone's new certificate, signed with its former key.
+Each message between members carries its sender's epoch, which names the master.
 """
 
 from __future__ import annotations

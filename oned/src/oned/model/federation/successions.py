@@ -1,7 +1,6 @@
 """Tracks the replacements of zones' certificates.
 
-A *succession* is a zone's new certificate, signed with its former key. The successions of one zone
-form a chain.
+The successions of one zone form a chain.
 """
 
 from __future__ import annotations

@@ -1,9 +1,7 @@
 """Defines stored objects, and reads and writes their XML.
 
-A *pool* is the table of all objects of one *kind*, such as images. Each row holds an object's
-*body*, an XML document in OpenNebula's format. A *model* is the Python class of a kind. An
-element's *usual form* is the exact XML that a server writes for ordinary values, which a regular
-expression can read without a parser.
+A *pool* is the table of all objects of one kind, such as images. Each row holds an object's body,
+an XML document in OpenNebula's format. A *model* is the Python class of a kind.
 
 Begin reading at ``objects``.
 
@@ -17,4 +15,7 @@ search           finds objects by the content of their bodies
 reference_sets   large sets of IDs, stored as rows outside the body
 names            validates names and passwords
 encryption       encrypts secret attributes
+
+An element's *usual form* is the exact XML that a server writes for ordinary values, which a regular
+expression can read without a parser.
 """

@@ -1,4 +1,4 @@
-"""The process's one cache of decoded objects, by their stored XML *body*.
+"""The process's one cache of decoded objects, by their stored XML body.
 
 A body always decodes to the same values, so no entry is ever outdated. The cache keeps values that
 nobody else holds, and ``Kind`` builds each object from a copy of them.

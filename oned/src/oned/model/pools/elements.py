@@ -1,8 +1,7 @@
-"""Declares how each attribute of an object is written to and read from its stored XML *body*.
+"""Declares how each attribute of an object is written to and read from its stored XML body.
 
 The functions that declare an element take the attribute's ``name``, and most take the XML ``tag``,
-which defaults to the name in capitals. An element's *usual form* is the exact XML that a server
-writes for ordinary values, which a regular expression can read without a parser.
+which defaults to the name in capitals.
 """
 
 from __future__ import annotations

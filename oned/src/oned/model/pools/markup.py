@@ -4,8 +4,6 @@ Users' text can look like markup, in two ways. A CDATA section may hold anything
 even the beginning of another, so ``find`` skips these sections. And users name the elements in
 templates and vectors, so a name alone identifies nothing: ``element_at`` steps over complete
 elements, whatever they contain.
-
-A ``Span`` is four offsets: an element's start, the start and end of its content, and its end.
 """
 
 from __future__ import annotations

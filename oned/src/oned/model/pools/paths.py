@@ -1,9 +1,7 @@
-"""Reads and replaces parts of *bodies*, the stored XML of objects, without parsing them.
+"""Reads and replaces parts of bodies, the stored XML of objects, without parsing them.
 
-No other code may search a body, because users' text can look like markup. A path consists of
-*steps*, the tags between its slashes. An element's *usual form* is the exact XML that a server
-writes for ordinary values. A ``Span`` is four offsets: an element's start, the start and end of its
-content, and its end.
+No other code may search a body, because users' text can look like markup. A path consists of steps,
+the tags between its slashes.
 
 For speed, regular expressions are generated from the elements that a kind declares. For example,
 take a kind with the elements ID, NAME and TEMPLATE, and this body, which is stored as one line::

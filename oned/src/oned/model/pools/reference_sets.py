@@ -1,6 +1,6 @@
 """Sets of IDs that may grow large, such as the VMs of an image, with one row for each member.
 
-A set is identified by its *relation*, such as ``IMAGE/VMS``, and the ID of its *owner*, here the
+A set is identified by its *relation*, such as ``IMAGE/VMS``, and the ID of its owner, here the
 image. Zones below level 4 keep the members *inline*, in the owner's XML.
 
 A resource declares ``elements.references(name)`` and a field of type ``ReferenceSet``. ``Draft``

@@ -1,4 +1,4 @@
-"""Renders and parses *bodies*, the stored XML of objects.
+"""Renders and parses bodies, the stored XML of objects.
 
 They have OpenNebula's format: one line, no declaration, no namespaces. A ``Body`` gives access to
 the children of a parsed body's root by their tag.

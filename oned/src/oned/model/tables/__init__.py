@@ -1,8 +1,8 @@
 """Log entries, SQL statements, and the tables that hold no objects.
 
-Each Raft log entry holds a *change*: SQL statements that every server applies in one transaction.
-Statements are made from *forms*, which record the rows that they read or write, so that conflicts
-between calls can be detected without parsing SQL.
+Each Raft log entry holds a change: SQL statements that every server applies in one transaction.
+Statements are made from *statement forms*, which record the rows that they read or write, so that
+conflicts between calls can be detected without parsing SQL.
 
 Begin reading at ``entry``, and then ``table``.
 

@@ -1,9 +1,9 @@
 """Declares which tables hold credentials, and how an encrypted one is recognized.
 
-A zone that protects its credentials stores each as a *marker*: ``oned-sealed:``, its key's ID, the
-ciphertext in base64, and a full stop. ``oned.storage.credentials`` encrypts a change before it
-enters the log, and decrypts what is read. So other code sees a marker only if its key is missing or
-lost, or a client has sent one. Such a value must never be accepted as a credential.
+A zone that protects its credentials stores each as a *credential marker*: ``oned-sealed:``, its
+key's ID, the ciphertext in base64, and a full stop. ``oned.storage.credentials`` encrypts a change
+before it enters the log, and decrypts what is read. So other code sees a marker only if its key is
+missing or lost, or a client has sent one. Such a value must never be accepted as a credential.
 """
 
 from __future__ import annotations

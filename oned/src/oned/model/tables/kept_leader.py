@@ -1,4 +1,4 @@
-"""Stores the leader that an administrator has chosen despite its *impairments*.
+"""Stores the leader that an administrator has chosen despite its impairments.
 
 These are the health problems that would otherwise move leadership to another server.
 """

@@ -1,7 +1,7 @@
 """The repairs that ``oned.fsck`` proposes, and that the leader carries out.
 
-A repair is worked out on a snapshot and applied later. So it either has *guards*, which name the
-rows that must not have changed, or adds a difference, which stays right whatever other calls add
+A repair is worked out on a snapshot and applied later. So it either has guards, which name the rows
+that must not have changed, or adds a difference, which stays right whatever other calls add
 meanwhile.
 """
 

@@ -1,7 +1,7 @@
 """Builds SQL statements, and tracks which rows each one reads or writes.
 
-A call must be repeated when a row that it read changes. So every statement is made from a *form*:
-its SQL text, registered together with the columns that identify its rows. Calling a form with
+A call must be repeated when a row that it read changes. So every statement is made from a statement
+form: its SQL text, registered together with the columns that identify its rows. Calling a form with
 values gives the statement. A read and a write conflict if they have a ``Key`` in common, so nothing
 has to parse SQL.
 """

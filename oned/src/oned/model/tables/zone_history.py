@@ -1,7 +1,6 @@
 """The history of a zone's content: its bootstrap, and each rebuild or revert since.
 
-In a *rebuild*, one server continues with some content, without the other servers. In a *revert*,
-all servers go back to earlier content together. Each such event has a short hash as its name.
+Each rebuild or revert has a short hash as its name.
 
 Two databases with equal histories are copies of one zone at different moments. The history is in
 ``db_versioning``, which is replicated, so every member, snapshot and backup has it, even on a

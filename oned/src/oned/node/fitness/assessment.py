@@ -1,7 +1,7 @@
 """Runs a server's health probes. One that fails is skipped, and cannot harm the server.
 
-A probe returns *findings*: *impairments*, which make the server less fit to lead, and *problems*,
-which are only reported. Its *facts* are data that it shares with the same probe on other servers.
+A probe returns findings: impairments, which make the server less fit to lead, and problems, which
+are only reported. Its facts are data that it shares with the same probe on other servers.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Assesses this server once a second, and transfers its leadership if another server is fitter.
 
-*Probes* check the server's health. An *impairment* is a finding that makes it less fit to lead,
-such as a slow disk. Servers send each other their findings in *reports*.
+Servers send each other their findings in reports.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Decides who may log in and do what: users, groups, tokens, ACL rules and VDCs.
 
 Begin with ``users``. The stored form of users and groups is in ``oned.model.accounts``. The zones
-of a federation share their accounts: only the *master* zone changes them, and the *slaves* forward
-such calls to it.
+of a federation share their accounts: only the master zone changes them, and the slaves forward such
+calls to it.
 
 - ``users``, ``groups``, ``memberships``, ``administrators``: accounts, and their roles in groups.
 - ``acls``, ``vdcs``: access rules, and the virtual data centers that generate some of them.

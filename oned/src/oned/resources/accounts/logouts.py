@@ -1,8 +1,6 @@
 """Logins of the web console that were ended before they expired.
 
 A login is a signed ticket (``oned.api.logins.tickets``): only its end is stored.
-
-The *zone level* is the version of the stored formats that all servers support.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Stores slow hashes instead of digests in a zone that protects its credentials.
 
-Handlers set a user's password to its *digest*, a plain SHA-256, in every zone. It is replaced here
+Handlers set a user's password to its digest, a plain SHA-256, in every zone. It is replaced here
 when the user is written. ``oned.model.accounts.passwords`` describes both forms.
 
 A function that needs a hash may abort the handler, which runs again once the server has computed

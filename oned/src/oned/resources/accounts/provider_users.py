@@ -3,8 +3,8 @@
 An account belongs to an issuer and a subject, which its PASSWORD holds. A name decides nothing: a
 provider may let its users choose theirs, or give one to somebody else later.
 
-A login *attempt* is one round trip to the provider, and only one request may complete it. That use
-is stored as a *receipt*: an idempotency key of the user, with an integer result.
+Only one request may complete a login attempt. That use is stored as a receipt: an idempotency key
+of the user, with an integer result.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Makes the console's write calls idempotent, so that a page can retry after a lost answer.
 
-A *receipt* maps a call's idempotency key to the ID that the call returned. It is written in the log
-entry of the call's own change, so a zone has both or neither. The *horizon* is the key up to which
-a user's old receipts have been dropped.
+A *call receipt* maps a call's idempotency key to the ID that the call returned. It is written in
+the log entry of the call's own change, so a zone has both or neither. The *horizon* is the key up
+to which a user's old receipts have been dropped.
 """
 
 from __future__ import annotations

@@ -2,10 +2,8 @@
 
 Tokens are deleted. Console logins are not stored, but end when one of two random values changes:
 the user's ``stamp``, or the ``serial`` of their token. A zone that cannot change the federation's
-shared rows stores a *denial*: a revocation that applies locally until the master zone has applied
-it (``oned.model.accounts.denials``).
-
-A *draft* collects the writes of one transaction.
+shared rows stores a denial: a revocation that applies locally until the master zone has applied it
+(``oned.model.accounts.denials``).
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 A *suspended* user is disabled, which ends their tokens, logins and deferred work. Unlike an
 administrator's lockout, a suspension ends at the next login that the provider admits. A zone that
-cannot change the federation's users stores it as a *denial* (``oned.model.accounts.denials``).
+cannot change the federation's users stores it as a denial (``oned.model.accounts.denials``).
 """
 
 from __future__ import annotations

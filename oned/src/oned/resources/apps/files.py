@@ -1,8 +1,8 @@
 """Orders hosts to write or delete the file of a marketplace app, and applies their results.
 
-An *order* is a stored action for a host; the app is LOCKED while it has one. The image's storage
-host does the copying, so no data passes through a server. Each order names its destination in full,
-so later changes to the marketplace do not affect it.
+An app is LOCKED while it has an order. The image's storage host does the copying, so no data passes
+through a server. Each order names its destination in full, so later changes to the marketplace do
+not affect it.
 
 To *release* an image is to remove the app from its APP_CLONES, so that the copy no longer blocks
 changes to the image.

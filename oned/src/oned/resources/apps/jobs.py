@@ -1,9 +1,9 @@
 """Publishes and deletes the files of marketplace apps in a federation.
 
-The master zone stores a *job* with the app: a request that one zone write or delete its file. That
-zone orders a host to do so, keeps the result in a ``Progress`` row, and reports it until the job is
-gone. A random *ticket* tells an app's successive jobs apart. Each step is one log entry that
-follows from stored rows, so any leader can continue, whichever zone is the master by then.
+The master zone stores an *app job* with the app: a request that one zone write or delete its file.
+That zone orders a host to do so, keeps the result in a ``Progress`` row, and reports it until the
+job is gone. A random *job ticket* tells an app's successive jobs apart. Each step is one log entry
+that follows from stored rows, so any leader can continue, whichever zone is the master by then.
 """
 
 from __future__ import annotations

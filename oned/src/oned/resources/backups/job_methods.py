@@ -1,7 +1,4 @@
-"""The API methods of backup jobs, ``one.backupjob.*``. A job backs up a list of VMs.
-
-A *draft* collects the writes of one transaction.
-"""
+"""The API methods of backup jobs, ``one.backupjob.*``. A job backs up a list of VMs."""
 
 from __future__ import annotations
 

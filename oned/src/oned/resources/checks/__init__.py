@@ -1,7 +1,7 @@
 """Checks that a host is set up for its cluster. ``oned.controller.checker`` queries the hosts.
 
-A *finding* is a message about a misconfiguration. A host's *peers* are the few other hosts of its
-cluster with which it is compared. Begin with ``plans``.
+A *check finding* is a message about a misconfiguration. *Host peers* are the few other hosts of its
+cluster with which a host is compared. Begin with ``plans``.
 
 - ``needs``: what a network or a datastore requires on a host.
 - ``guests``: the features of VMs that a host lacks, and the domains that it must accept.

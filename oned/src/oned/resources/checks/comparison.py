@@ -1,7 +1,8 @@
 """Compares a host's check results with those of other machines, and yields warnings as text.
 
-``own`` is the checked host's result, and its *peers* are other hosts of its cluster. A *stamp* is a
-number that a host reads from a datastore: hosts that share the storage see the same one.
+``own`` is the checked host's result, and its peers are other hosts of its cluster. A *storage
+stamp* is a number that a host reads from a datastore: hosts that share the storage see the same
+one.
 """
 
 from __future__ import annotations

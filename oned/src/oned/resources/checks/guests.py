@@ -1,4 +1,4 @@
-"""Tries *samples*, which are small VMs with one feature each, for the check of a host.
+"""Tries *sample VMs*, small ones with one feature each, for the check of a host.
 
 The scheduler's own tests tell which samples a host does not get. The domains of the others are
 given to its libvirt, which must accept them.

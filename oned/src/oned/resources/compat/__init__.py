@@ -1,7 +1,7 @@
 """Data migrations that only the databases of earlier releases need.
 
 A data migration converts the stored rows of a table in batches, while the zone runs. It starts when
-the zone's *level*, the version of its stored formats, rises. Begin with
+the zone's level, the version of its stored formats, rises. Begin with
 ``oned.model.calls.data_migrations``, which defines the mechanism.
 
 - ``clear_secrets`` encrypts the secrets that release 0.1 stored as clear text

@@ -1,7 +1,4 @@
-"""The data migrations that encrypt secrets which release 0.1 stored as clear text.
-
-A *draft* collects the changes of one transaction.
-"""
+"""The data migrations that encrypt secrets which release 0.1 stored as clear text."""
 
 from __future__ import annotations
 

@@ -1,9 +1,7 @@
 """The data migrations that move lists out of the XML bodies of release 0.2, into table rows.
 
-They run when the zone reaches level 4 of the stored formats. *References* are the IDs that an
-object lists, such as the hosts of a cluster.
-
-A *draft* collects the changes of one transaction.
+They run when the zone reaches level 4 of the stored formats. *Object references* are the IDs that
+an object lists, such as the hosts of a cluster.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The data migration that corrects the lease quotas which release 0.3 counted.
 
 That release counted a lease for each FLOATING_ONLY NIC of a virtual router's VM, although such a
-NIC has no address of its own. A *draft* collects the changes of one transaction.
+NIC has no address of its own.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Checks the template of a datastore, and completes it with what follows from its drivers.
 
-The *zone level* is the version of the stored formats that all servers support. ``has_level`` tells
-whether the zone has reached a given level.
+``has_level`` tells whether the zone has reached a given level.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Builds the query by which a host measures a datastore, and records the answer.
-
-*Orphans* are directories or volumes in the datastore that belong to no live VM.
-"""
+"""Builds the query by which a host measures a datastore, and records the answer."""
 
 from __future__ import annotations
 

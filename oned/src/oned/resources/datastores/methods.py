@@ -1,8 +1,6 @@
 """The API methods of datastores, ``one.datastore.*``.
 
 Images store their datastore's name too: their package updates it after a ``rename``.
-
-A *draft* collects the writes of one transaction.
 """
 
 from __future__ import annotations

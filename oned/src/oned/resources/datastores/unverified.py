@@ -1,8 +1,8 @@
 """Tracks the backups that must be verified, because the zone was restored to an earlier state.
 
-A *survey* compares a datastore's files with the backup images. A backup is *held* until then, and
-if it differs, until an administrator has reclaimed it. Nothing extends, merges or deletes it
-meanwhile. ``oned.resources.backups.chains`` writes the rows.
+A backup is held until the backup survey has compared it, and if it differs, until an administrator
+has reclaimed it. Nothing extends, merges or deletes it meanwhile. ``oned.resources.backups.chains``
+writes the rows.
 """
 
 from __future__ import annotations

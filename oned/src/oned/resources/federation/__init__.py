@@ -1,9 +1,8 @@
 """The logic of federation, without I/O. ``oned.federation`` runs it, and talks to other zones.
 
-The *master* zone changes the *shared rows*: users, groups, ACL rules, VDCs, zones and marketplaces.
-Its *slaves* copy them from the master's log, or as a *snapshot* in pages. An *epoch* is a period in
-which one zone is the master. A *branch* is one history of the shared rows. An *account* is a user
-or a group. ``oned.model.federation`` defines the rows and messages.
+The master zone changes the shared rows: users, groups, ACL rules, VDCs, zones and marketplaces. Its
+slaves copy them from the master's log, or as a *federation snapshot* in pages. An *account* is a
+user or a group. ``oned.model.federation`` defines the rows and messages.
 
 Begin with ``shared``, ``serving`` and ``copying`` for replication, and with ``methods`` for the
 API.

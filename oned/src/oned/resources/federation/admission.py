@@ -1,8 +1,8 @@
 """Implements the handshake by which a zone joins a federation, on both sides.
 
-The master creates a token. With it, the new zone sends an *inquiry*, which is a dry run, and then
-its *application*. This module checks the certificate and the password. ``welcoming`` checks the
-token, and stores the new member.
+The master creates a token. With it, the new zone sends an inquiry, which is a dry run, and then its
+application. This module checks the certificate and the password. ``welcoming`` checks the token,
+and stores the new member.
 """
 
 from __future__ import annotations

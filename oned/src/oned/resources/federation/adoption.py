@@ -2,10 +2,8 @@
 
 Each offered account is a *candidate*, whose *fate* says what to do with it. An adopted account gets
 no right that the master has not given: no login token, no ACL rule, no role in a group, and no
-membership in the group oneadmin. Its attribute ADOPTED holds a *mark* that identifies the original
-account, so that a repeated offer creates no duplicate.
-
-The changes are collected in a *draft*, and committed in one transaction.
+membership in the group oneadmin. Its attribute ADOPTED holds an *adoption mark* that identifies the
+original account, so that a repeated offer creates no duplicate.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Creates and verifies the self-signed certificates that identify zones.
 
 There is no CA: a peer is the zone whose certificate it presents. A certificate does not expire. It
-is revoked by an expulsion, or by a *succession*: a new certificate that the former key has signed.
+is revoked by an expulsion, or by a succession: a new certificate that the former key has signed.
 Ed25519 signs without randomness, so a seed always yields the same certificate, also when a join is
 repeated. A zone's *credentials* are its certificate and its encrypted private key.
 """

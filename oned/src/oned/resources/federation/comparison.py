@@ -1,9 +1,8 @@
 """In a joining zone: compares its shared objects with the master's, and plans its accounts' fate.
 
-An *account* is a user or group. An *inventory* lists a zone's shared objects in short form. The
-plan names the accounts that the master must *adopt* (create), amend, or reserve an ID for. Two
-zones have a *common history* if they once had the same shared objects, so that equal IDs may mean
-the same account.
+A *federation inventory* lists a zone's shared objects in short form. The plan names the accounts
+that the master must adopt (create), amend, or reserve an ID for. Two zones have a *common history*
+if they once had the same shared objects, so that equal IDs may mean the same account.
 """
 
 from __future__ import annotations

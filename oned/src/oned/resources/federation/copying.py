@@ -1,13 +1,10 @@
 """In a slave: stores the shared rows and log records that the master sends.
 
-The slave *pulls* the records after its *cursor*, which is its last record. During a *snapshot* it
-also pulls pages of all shared rows, and a ``Scan`` is its position in them. A ``Part`` is a shared
-table, or the shared subset of one. Rows, records and position are stored in one Raft entry.
+The slave pulls the records after its cursor, which is its last record. During a snapshot it also
+pulls pages of all shared rows, and a ``Scan`` is its position in them. Rows, records and position
+are stored in one Raft entry.
 
-``Rows`` maps a part and a primary key to the new row, or to None for a deletion. An *epoch* is a
-period in which one zone is the master.
-
-A *draft* collects the changes of one transaction.
+``Rows`` maps a part and a primary key to the new row, or to None for a deletion.
 """
 
 from __future__ import annotations

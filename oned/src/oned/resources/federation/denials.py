@@ -1,7 +1,7 @@
 """Applies a zone's denials in the master, and deletes them once their effect is replicated.
 
-A *denial* is a user's lockout or a revoked login token. A zone stores and enforces it locally, so
-that it works without the master, and delivers it later.
+A zone stores and enforces a denial locally, so that it works without the master, and delivers it
+later.
 """
 
 from __future__ import annotations

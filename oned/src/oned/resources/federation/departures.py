@@ -1,9 +1,4 @@
-"""Stores a zone's state when it leaves a federation, so that a later join can detect changes.
-
-A *denial* is a revocation that a zone enforces locally until the master has applied it.
-
-A *draft* collects the changes of one transaction.
-"""
+"""Stores a zone's state when it leaves a federation, so that a later join can detect changes."""
 
 from __future__ import annotations
 

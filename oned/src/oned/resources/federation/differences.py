@@ -1,7 +1,6 @@
 """Describes the change of a shared row for an administrator, and tells whether it grants rights.
 
-A restored master uses this to review the rows that it takes from a slave. A ``Part`` is a shared
-table, or the shared subset of one.
+A restored master uses this to review the rows that it takes from a slave.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 Each zone stores the digests of expelled certificates in its own ``Membership``, outside the shared
 rows, and adds those that other zones report. Nothing here removes one.
-
-A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

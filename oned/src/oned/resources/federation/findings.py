@@ -1,8 +1,7 @@
-"""Evaluates a *survey*, in which a restored master asks its slaves for their shared rows.
+"""Evaluates a survey, in which a restored master asks its slaves for their shared rows.
 
 The result says which slave to copy from, and whether an administrator must decide first. A zone's
-copy is *partial* while it has only some pages of a snapshot. An *epoch* is a period in which one
-zone is the master.
+copy is *partial* while it has only some pages of a snapshot.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 Its shared rows are an old copy of the master's, and both zones may have changed them since the
 import. The master's rows win. The first snapshot reports each row that it replaces.
-
-A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Builds a zone's *inventory*: its shared objects in the short form in which a join compares them.
+"""Builds a zone's inventory: its shared objects in the short form in which a join compares them.
 
 The built-in objects that every zone starts with, such as oneadmin, are left out.
 """

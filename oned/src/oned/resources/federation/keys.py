@@ -1,9 +1,6 @@
 """Replaces a zone's federation key, and tracks the replacements of other zones' keys.
 
-A *succession* is a zone's new certificate, signed with its former key. The private key is stored in
-the zone's ``Membership``, encrypted with the zone's ``one_key``.
-
-A *draft* collects the changes of one transaction.
+The private key is stored in the zone's ``Membership``, encrypted with the zone's ``one_key``.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The API methods of federation, which only the group oneadmin may call.
-
-``call.effect`` is an action that the server carries out after the handler has returned.
-"""
+"""The API methods of federation, which only the group oneadmin may call."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Prevents copied users and groups from taking over local objects through a reused ID.
 
-An ID may mean one account in this zone, and another in the master. *Local* objects, such as VMs,
-are those that the federation does not share.
+An ID may mean one account in this zone, and another in the master.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Changes which zone is the master: by a planned handover, by force, or after a restore.
 
-Each change begins an *epoch*, and zones follow the master of the highest-ranking one. A master that
-may lack records also begins a *branch*, a new history of the shared rows, and assigns IDs from a
-new *block*. Each member's *slot* number decides which blocks it may use.
+Each change begins an epoch, and zones follow the master of the highest-ranking one. A master that
+may lack records also begins a branch, a new history of the shared rows, and assigns IDs from a new
+*block*. Each member's *ID slot*, a number, decides which blocks it may use.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Tracks the two shared values that a rebuild sets outside the federation's log.
 
-A *rebuild* starts a zone again from a backup or one server's data. oneadmin gets the password in
+A rebuild starts a zone again from a backup or one server's data. oneadmin gets the password in
 ``one_auth``, so that an administrator can add the servers and resume a waiting master. The
 federation's password then replaces it, unless no slave is left or the accounts are rolled back. A
 new ENDPOINT is meant to stay: the zone makes it a shared write later.

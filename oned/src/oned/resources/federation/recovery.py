@@ -1,7 +1,7 @@
 """Brings a master that was restored from a backup up to date from its slaves.
 
-The master *surveys* the slaves, which yields ``Findings``. It merges their lists of expelled zones,
-takes the shared rows of the most advanced slave, and begins a new *epoch* as the master. An
+The master surveys the slaves, which yields ``Findings``. It merges their lists of expelled zones,
+takes the shared rows of the most advanced slave, and begins a new epoch as the master. An
 administrator may instead *roll back* to the backup's rows. ``Rows`` maps a shared table (``Part``)
 and key to the new row, or to None for a deletion.
 """

@@ -1,8 +1,8 @@
 """Gives a user or group of a joining zone the ID and name that it has in the master.
 
-This is a *move*. The account's objects, quotas and usage are rewritten in batches. That ends before
-the zone copies the master's accounts, so the master's account with the former ID never owns them.
-*Local* objects and tables are those that the federation does not share.
+This is a *renumbering move*. The account's objects, quotas and usage are rewritten in batches. That
+ends before the zone copies the master's accounts, so the master's account with the former ID never
+owns them.
 """
 
 # ruff: noqa: S608  # names of tables and columns are constants

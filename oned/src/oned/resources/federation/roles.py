@@ -1,9 +1,6 @@
 """Founds a federation, invites and expels zones, and leaves a federation.
 
-An *epoch* is a period in which one zone is the master. These functions do not check the caller's
-rights.
-
-A *draft* collects the changes of one transaction.
+These functions do not check the caller's rights.
 """
 
 from __future__ import annotations

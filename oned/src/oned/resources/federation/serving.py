@@ -1,7 +1,7 @@
 """Answers other zones' requests for log records and snapshots, and checks forwarded callers.
 
-A slave *pulls* the records after its *cursor*. A *snapshot* is a copy of all shared rows in pages,
-and a ``Scan`` is a position in it. A ``Part`` is a shared table, or the shared subset of one.
+A slave pulls the records after its cursor. A snapshot is a copy of all shared rows in pages, and a
+``Scan`` is a position in it.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """In a zone that has just joined: aligns the IDs and names of its own accounts with the master.
 
-The *plan* lists the users and groups that the zone has yet to *offer* to the master, in batches.
-The master answers with an ID and name for each, and the zone queues a *move* that renumbers the
+The *join plan* lists the users and groups that the zone has yet to offer to the master, in batches.
+The master answers with an ID and name for each, and the zone queues a move that renumbers the
 account and its objects. All this ends before the zone copies its first snapshot. The plan and the
 moves are stored, so the next leader, or a restored backup, continues with them.
 """

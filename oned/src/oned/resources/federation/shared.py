@@ -1,7 +1,7 @@
 """Defines which rows a federation shares, and adds their changes to the federation's log.
 
-A *part* is a shared table, or the shared subset of one. All other rows are *local*. Only the master
-zone may change shared rows.
+A *shared part* is a shared table, or the shared subset of one. Only the master zone may change
+shared rows.
 """
 
 # ruff: noqa: S608  # names of tables and columns are constants

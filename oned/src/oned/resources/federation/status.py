@@ -1,7 +1,7 @@
 """Reports a zone's federation status, lost writes and orphaned objects to administrators.
 
 A *lost write* is a change of shared rows that this zone had and its new master lacks, as after a
-forced promotion. An *orphan* is a local object whose owner or group no longer exists.
+forced promotion.
 """
 
 from __future__ import annotations

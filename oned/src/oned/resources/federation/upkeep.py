@@ -1,9 +1,6 @@
 """In the master: keeps the member rows and the federation's level up to date.
 
-The *level* is the version of the shared rows and messages. It is stored in the *epoch*, the record
-of the current master's term.
-
-A *draft* collects the changes of one transaction.
+The federation level is stored in the epoch, the record of the current master's term.
 """
 
 from __future__ import annotations

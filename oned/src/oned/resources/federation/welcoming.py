@@ -2,11 +2,6 @@
 
 An *applicant* is a zone that asks to join, and an ``Admission`` is the reply to it. These functions
 do not check the caller's rights: the module ``admission`` checks the password.
-
-The federation's *level* is the version of its shared rows and messages. The *epoch* is the record
-that names the current master.
-
-A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

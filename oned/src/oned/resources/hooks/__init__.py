@@ -1,8 +1,8 @@
 """Implements hooks: commands that run after an API call, or when an object changes its state.
 
-A hook's *trigger* names the method or the state. For each matching *event*, a *job* is queued in
-the same Raft entry as the change. The leader runs the command, and replaces the job with its
-result. The same events are published to *subscribers*, such as OneFlow.
+A hook's *trigger* names the method or the state. For each matching *hook event*, a *hook job* is
+queued in the same Raft entry as the change. The leader runs the command, and replaces the job with
+its result. The same events are published to *subscribers*, such as OneFlow.
 
 Begin with ``model``, then read ``queue``.
 

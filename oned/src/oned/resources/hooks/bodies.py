@@ -1,7 +1,6 @@
 """Renders the XML of the objects in hook events.
 
-A *body* is an object's stored XML. Subscribers to events do not log in, so secrets are encrypted or
-removed.
+Subscribers to events do not log in, so secrets are encrypted or removed.
 """
 
 from __future__ import annotations

@@ -1,9 +1,7 @@
-"""Finds the hooks that a change triggers, and queues a *job*, a pending run, for each.
+"""Finds the hooks that a change triggers, and queues a job, a pending run, for each.
 
 The queue is a transactional outbox: a job is stored in the same Raft entry as the change that
 caused it.
-
-A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Detects that an object's state has changed, and builds the event in OpenNebula's format.
 
-A *body* is an object's stored XML. A ``Source`` is a type of object that has states.
+A ``Source`` is a type of object that has states.
 """
 
 from __future__ import annotations

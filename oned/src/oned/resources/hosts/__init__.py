@@ -1,8 +1,7 @@
 """Hosts: the machines that run VMs.
 
-Each host's agent sends a periodic *report* of its capacity, load and domains. A host's *share* is
-its capacity and the part that VMs have booked. To *fence* a failed host is to power it off, or to
-cut it off from storage.
+Each host's agent sends a periodic report of its capacity, load and domains. A *host share* is a
+host's capacity and the part that VMs have booked.
 
 - ``model``, ``methods``: the stored object and its API. Begin here.
 - ``reports``: updates a host from its report.

@@ -3,9 +3,8 @@
 While a host has this row it gets no placements, and its orders are held back.
 ``oned.resources.reactions.fencing`` makes the decisions.
 
-To *fence* a failed host is to power it off, or to put it on the storage's blocklist. Each is a
-*job*, which other hosts attempt in turn. An *order* is a stored action that the leader sends to a
-host after the commit.
+Powering the host off and putting it on the blocklist are two jobs, which other hosts attempt in
+turn.
 """
 
 from __future__ import annotations

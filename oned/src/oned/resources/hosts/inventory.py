@@ -2,8 +2,7 @@
 
 They have their own tables, because a host's body is written again for every VM that it gets.
 
-The nodes and devices are the host's *inventory*. A *cell* is the CPUs and memory of one host node
-that back one NUMA node of a guest.
+The nodes and devices are the *host inventory*.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Fills in PCI_DEVICES and NUMA_NODES when a host is shown.
 
-A host's *inventory* is its reported devices and nodes, and a *booking* is the part that one VM
-uses. The host's stored XML has only an empty placeholder for them.
+A host's inventory is its reported devices and nodes, and a booking is the part that one VM uses.
+The host's stored XML has only an empty placeholder for them.
 """
 
 from __future__ import annotations

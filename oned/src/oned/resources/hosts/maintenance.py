@@ -1,7 +1,8 @@
 """Stores the *maintenance* of a host: the leader empties it, and may later bring its VMs back.
 
-``one.host.flush`` begins it, and enabling the host ends it. Each such request begins a new *round*,
-in which every VM gets one migration. ``oned.resources.vms.scheduler.emptying`` moves the VMs.
+``one.host.flush`` begins it, and enabling the host ends it. Each such request begins a new
+*maintenance round*, in which every VM gets one migration. ``oned.resources.vms.scheduler.emptying``
+moves the VMs.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Adopts an image imported from OpenNebula: a storage host converts it to OneZone's layout.
-
-An *order* is a stored action that the leader sends to a host after the commit.
-"""
+"""Adopts an image imported from OpenNebula: a storage host converts it to OneZone's layout."""
 
 from __future__ import annotations
 

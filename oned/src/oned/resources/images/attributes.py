@@ -1,7 +1,4 @@
-"""The attributes of an image's template.
-
-The *zone level* is the version of the stored formats that all servers support.
-"""
+"""The attributes of an image's template."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Creates images: imported from a PATH, uploaded, empty, registered by SOURCE, or cloned.
 
-A new image is LOCKED until a storage host has carried out the *order* that creates its file.
+A new image is LOCKED until a storage host has carried out the order that creates its file.
 """
 
 from __future__ import annotations

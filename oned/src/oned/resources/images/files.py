@@ -1,6 +1,6 @@
 """Orders hosts to create and delete the file of an image, and applies their results.
 
-An *order* is a stored action that the leader sends to a host. An image has at most one.
+An image has at most one order.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Shows an image's open order, with the progress that the leader has seen.
-
-An *order* is a stored action that the leader sends to a host after the commit.
-"""
+"""Shows an image's open order, with the progress that the leader has seen."""
 
 from __future__ import annotations
 

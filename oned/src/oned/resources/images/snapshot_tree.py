@@ -1,6 +1,6 @@
 """The snapshots of a disk or an image, and their XML.
 
-A ``Tree`` is immutable. Its *active* snapshot is the one from which the disk's current content
+A ``Tree`` is immutable. Its active snapshot is the one from which the disk's current content
 descends.
 """
 

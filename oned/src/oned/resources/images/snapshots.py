@@ -1,8 +1,8 @@
 """Deletes, reverts to or flattens the snapshots of an image that no VM uses.
 
-Each ``one.image.snapshot*`` method locks the image, and stores an *order* for a storage host.
+Each ``one.image.snapshot*`` method locks the image, and stores an order for a storage host.
 
-To *flatten* is to revert to a snapshot, and then to delete (*purge*) all snapshots.
+To *flatten* is to revert to a snapshot, and then to delete (purge) all snapshots.
 """
 
 from __future__ import annotations

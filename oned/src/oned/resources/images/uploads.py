@@ -2,9 +2,6 @@
 
 An upload takes two orders. The first waits for the data in a staging file, while quotas count the
 file's length. The second imports it if quotas allow the disk's size, and deletes the staging file.
-
-An *order* is a stored action that the leader sends to a host after the commit. A *draft* collects
-the writes of one transaction.
 """
 
 from __future__ import annotations

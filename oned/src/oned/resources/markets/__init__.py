@@ -1,6 +1,6 @@
 """Marketplaces, and their apps as they are stored. ``oned.resources.apps`` publishes images.
 
-An *app* is an image or template in a marketplace; to *export* it is to create that object in the
+An app is an image or template in a marketplace; to *export* it is to create that object in the
 zone. The driver ``one`` mirrors a site's list, while users publish to ``http`` and ``s3``.
 
 - ``model``, ``methods``, ``attributes``: the stored objects, API and templates. Begin here.

@@ -1,9 +1,9 @@
 """Virtual networks: a bridge on the hosts, and the addresses that VMs lease.
 
-A network has *address ranges* (AR). A *lease* is an address in use, identified by its *index* in
-the range. Its *holder* is a VM, a virtual router, a manual *hold*, or a *reservation*: a network
-whose addresses are leased from a parent. A *link* is the set of attributes by which hosts connect a
-NIC: driver, bridge, VLAN and so on. A *tenant* is a user outside group oneadmin.
+A lease is an address in use, identified by its *address index* in the range. Its *lease holder* is
+a VM, a virtual router, a manual *hold*, or a reservation: a network whose addresses are leased from
+a parent. A *network link* is the set of attributes by which hosts connect a NIC: driver, bridge,
+VLAN and so on.
 
 - ``model``, ``methods``, ``attributes``, ``views``: the object, its API and its XML. Begin here.
 - ``ranges``, ``stored_ranges``, ``ipv6``: address ranges, and their arithmetic.
@@ -14,6 +14,8 @@ NIC: driver, bridge, VLAN and so on. A *tenant* is a user outside group oneadmin
 - ``overlaps``, ``bridges``: keep tenants out of each other's addresses.
 - ``updates``: tracks which VMs lack a network's latest settings.
 - ``first_links``: records an imported network's settings before its first update.
+
+A *range cursor* is the index at which the search for a free address begins.
 """
 
 from oned.resources.networks.methods import RESOURCE, register

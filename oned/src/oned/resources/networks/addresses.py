@@ -1,7 +1,4 @@
-"""The methods that change a network's address ranges, and put addresses on hold.
-
-A *reservation* is a network whose addresses are leased from a parent network.
-"""
+"""The methods that change a network's address ranges, and put addresses on hold."""
 
 from __future__ import annotations
 

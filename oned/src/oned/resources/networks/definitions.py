@@ -1,8 +1,4 @@
-"""Builds and changes address ranges from the AR attributes that users write.
-
-A *reservation* is a network whose addresses are leased from a parent network. The *zone level* is
-the version of the stored formats that all servers support.
-"""
+"""Builds and changes address ranges from the AR attributes that users write."""
 
 from __future__ import annotations
 

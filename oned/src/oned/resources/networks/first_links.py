@@ -1,8 +1,8 @@
 """Records the links that a network of an imported zone had before its first update.
 
-A *link* is the bridge, VLAN and bandwidth settings that NICs get from an address range. OpenNebula
-lets a NIC override them, but does not record that it does. Comparing a NIC that was never updated
-with its first link tells its own values from inherited ones, whichever release imported it.
+OpenNebula lets a NIC override its link's settings, but does not record that it does. Comparing a
+NIC that was never updated with its first link tells its own values from inherited ones, whichever
+release imported it.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Finds the addresses of a network that belong to a gateway, and so should not go to a VM.
-
-An *index* is the position of an address in its address range.
-"""
+"""Finds the addresses of a network that belong to a gateway, and so should not go to a VM."""
 
 from __future__ import annotations
 

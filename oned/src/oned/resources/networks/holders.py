@@ -1,8 +1,6 @@
 """Encodes the holder of a lease as one number.
 
 A VM's ID stands for itself, and -1 for a hold. Reservations and virtual routers are below -1.
-
-A *hold* is an address that a user has blocked by hand.
 """
 
 from __future__ import annotations

@@ -1,14 +1,9 @@
 """Stores the leases of one address range, so that taking one costs the same however many exist.
 
-An *index* is an address's position in its range, and a *holder* is the number of the VM or other
-object that has it. A *gap* row marks the first free index after a run of leases. The *cursor* is
-where the search for a free address begins.
+A gap row marks the first free index after a run of leases.
 
 Zones below level 4 keep leases and the cursor in the network's body (``Range.inline``). Those
 leases stay valid until a data migration has moved them to rows.
-
-In a *shared* range, an address can have several holders. A *draft* collects the writes of one
-transaction.
 """
 
 from __future__ import annotations

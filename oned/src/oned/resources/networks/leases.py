@@ -1,13 +1,10 @@
 """Finds free addresses, and takes and releases leases.
 
-A ``Lease`` is a range and an index in it. A *holder* is the number of the VM, router or reservation
-that has the address, or ``HELD``. The ranges of a network may overlap: an address is free when no
-lease of any range has its IP or its MAC. Every network given to these functions must be in the
-draft.
+A ``Lease`` is a range and an index in it. The ranges of a network may overlap: an address is free
+when no lease of any range has its IP or its MAC. Every network given to these functions must be in
+the draft.
 
-A *draft* collects the writes of one transaction. The search work of each draft is limited. In a
-*shared* range, an address can have several holders. A range's *cursor* is the index at which the
-next search begins.
+The search work of each draft is limited.
 """
 
 from __future__ import annotations

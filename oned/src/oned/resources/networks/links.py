@@ -1,10 +1,6 @@
 """Validates and completes a network's links.
 
-A *link* is a mapping of the attributes by which hosts connect a NIC: driver, bridge, physical
-device, VLAN, MTU and limits. Each address range may override the network's. The *uplink* is the
-VLAN or VXLAN device between the bridge and the physical device.
-
-The *zone level* is the version of the stored formats that all servers support.
+Each address range may override the network's link.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""The API methods of virtual networks, ``one.vn.*``, except for those in ``addresses``.
-
-A *reservation* is a network whose addresses are leased from a parent network. A *draft* collects
-the writes of one transaction.
-"""
+"""The API methods of virtual networks, ``one.vn.*``, except for those in ``addresses``."""
 
 from __future__ import annotations
 

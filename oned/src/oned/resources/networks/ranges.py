@@ -1,6 +1,6 @@
 """Address ranges, as a network's body stores them. Their cost does not depend on their size.
 
-Addresses are integers here. An *index* is an address's position in its range.
+Addresses are integers here.
 """
 
 from __future__ import annotations

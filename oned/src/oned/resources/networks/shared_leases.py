@@ -1,7 +1,4 @@
-"""Stores the leases of shared ranges, in which an address may have several holders.
-
-A *holder* is the number that identifies the VM or virtual router with the lease.
-"""
+"""Stores the leases of shared ranges, in which an address may have several holders."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Records which VMs lack the current settings of a network.
 
-A change starts a *sweep*, which marks the network's VMs as outdated, one batch in each log entry.
-The leader then updates each marked VM (``oned.resources.vms.operations.network_update``). A VM
-without a mark is up to date.
+A change starts a sweep, which marks the network's VMs as outdated, one batch in each log entry. The
+leader then updates each marked VM (``oned.resources.vms.operations.network_update``). A VM without
+a mark is up to date.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Renders a network's XML for clients, joined with its leases.
 
-A lease's *holder* encodes the VM, reservation or router that has it, or a manual hold. Functions
-that return ``Steps`` yield their cost as they go, so that the server can pause them.
+Functions that return ``Steps`` yield their cost as they go, so that the server can pause them.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Assigns VLAN IDs to networks, and enforces the VLAN rules of groups.
 
-A *tenant*, a user outside group oneadmin, may use the IDs that their groups' rules allow, and those
-of the ``preset``: an administrator's network template. A *claim* records that a network uses an ID.
-VLANs and VXLANs share one set of numbers, because their devices have the same names on a host.
+A *VLAN claim* records that a network uses an ID. VLANs and VXLANs share one set of numbers, because
+their devices have the same names on a host.
 """
 
 from __future__ import annotations

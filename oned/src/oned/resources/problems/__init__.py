@@ -1,7 +1,7 @@
 """Finds the standing problems of single objects. ``oned.fitness.problems`` declares them.
 
-A *standing problem* is a condition that lasts until its cause is gone, such as a failed VM or a
-full datastore. Begin with ``sources``.
+A standing problem is a condition that lasts until its cause is gone, such as a failed VM or a full
+datastore. Begin with ``sources``.
 
 - ``sources`` declares which rows to read for each type of object, and combines the results
 - ``hardware`` checks hosts and datastores

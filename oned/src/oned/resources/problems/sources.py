@@ -1,6 +1,6 @@
 """Declares which tables to read to find the problems of objects, and combines the results.
 
-A ``Source`` examines the objects of one pool. It yields *facts*: either an object's problem, or the
+A ``Source`` examines the objects of one pool. It yields facts: either an object's problem, or the
 data of a host or datastore, which can only be checked together.
 """
 

@@ -1,6 +1,6 @@
 """Handles the events of hosts that affect several resources: results, failures and moves.
 
-An *order* is one action that the leader sends to a host. Begin with ``results``.
+Begin with ``results``.
 
 - ``results`` passes the result of an order to the resource that waits for it
 - ``cluster_changes`` propagates a cluster's changes to its hosts, and a host's to its VMs

@@ -1,6 +1,6 @@
 """Decrypts orders for their hosts, and passes each result to the resource that waits for it.
 
-An *order* is one action that the leader sends to a host. It is stored until its result arrives.
+An order is stored until its result arrives.
 """
 
 from __future__ import annotations

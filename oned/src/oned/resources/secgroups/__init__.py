@@ -1,7 +1,7 @@
 """Security groups: firewall rules that ``oned.resources.vms.network.security`` puts on NICs.
 
-Each host loads one *rule set* with all its *ports* (filtered NICs) and their groups. A group's
-*generation* is a digest of its rules, by which a host confirms the version that it has.
+Each host loads one rule set with all its ports (filtered NICs) and their groups. A group's *rule
+generation* is a digest of its rules, by which a host confirms the version that it has.
 
 - ``model``: a group, and the rows that record its VMs and hosts. Begin here.
 - ``methods``: ``one.secgroup.*``.

@@ -1,8 +1,6 @@
 """Compiles security groups, and the networks that their rules name, to the form that hosts get.
 
 The *weight* of either estimates the firewall entries that it needs on a host.
-
-``Steps[T]`` is a generator that the server can pause, and that returns a ``T``.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Builds each host's firewall rule set, and records how much of it the host has confirmed.
 
-A *port* is a filtered NIC; a ``Ports`` row has those of one VM on one host. A security group's
-*generation* is a digest of its rules and of the address ranges that they name. A change of either
-therefore writes one row, however many VMs have the group.
+A ``Ports`` row has the filtered NICs of one VM on one host. A change of a group's rules, or of the
+address ranges that they name, writes one row, however many VMs have the group.
 """
 
 from __future__ import annotations

@@ -4,9 +4,9 @@ A host loads all rules in one transaction, so without a budget one user could ma
 all. Nothing is withheld while everything fits. Otherwise the heaviest users lose their newest VMs'
 rules, and never one who needs less than an equal share. Rules only allow, so this opens nothing.
 
-A *port* is a filtered NIC. A ``_Need`` is one part of the rule set, such as a port or a security
-group, with the weight that it takes from the budget. The generators here also yield integers:
-estimates of their CPU cost, by which the server decides when to pause them.
+A ``_Need`` is one part of the rule set, such as a port or a security group, with the weight that it
+takes from the budget. The generators here also yield integers: estimates of their CPU cost, by
+which the server decides when to pause them.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Declares and validates the attributes that configure fencing and the restart of VMs.
 
-The checks compare a ``new`` template with the ``old`` one. The zone's *level* is the version of its
-stored formats. Below level 4, some servers may ignore HA_POLICY, HA_BLOCKLIST and FENCE_AGENT.
+The checks compare a ``new`` template with the ``old`` one. Below level 4, some servers may ignore
+HA_POLICY, HA_BLOCKLIST and FENCE_AGENT.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Templates of VMs and networks, from which tenants instantiate them.
 
-Some values are *privileged*: only administrators may set them. A template is *trusted* if an
+Some values are privileged: only administrators may set them. A template is *trusted* if an
 administrator wrote those, and then they also apply for other users.
 
 - ``vm_templates``, ``network_templates``: the stored objects and their API. Begin here.

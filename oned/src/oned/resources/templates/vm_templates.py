@@ -1,10 +1,4 @@
-"""VM templates: any attributes, most of which are checked only when a VM is created from them.
-
-*Privileged* values, such as paths on hosts, may be set only by administrators. A template is
-*trusted* if an administrator wrote those.
-
-A *draft* collects the writes of one transaction.
-"""
+"""VM templates: any attributes, most of which are checked only when a VM is created from them."""
 
 from __future__ import annotations
 

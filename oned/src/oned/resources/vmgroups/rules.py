@@ -1,6 +1,6 @@
 """Reads and validates the rules of a VM group.
 
-Each VM of the group has a *role*. A rule's ``kind`` is AFFINED (the roles' VMs share a host) or
+Each VM of the group has a role. A rule's ``kind`` is AFFINED (the roles' VMs share a host) or
 ANTI_AFFINED (they use different hosts).
 """
 

@@ -6,12 +6,11 @@ which is stored as one transaction, and refuses a request by raising ``Failure``
 Terms:
 
 - A VM's *spec* is its TEMPLATE, as the server resolved it. ``Vm.template`` is its USER_TEMPLATE.
-- A *vector* is a compound attribute, such as ``DISK = [ ... ]``. Its key-value pairs are *items*.
-- An *operation* is a change in several steps, such as a migration. A VM has at most one.
-- An *order* is a stored request to the agent on a host. Its payload is the *work*. Each step of an
-  operation creates one order, and continues with the order's result.
-- A *placement* reserves ("books") capacity for a VM on a host. The current one is the VM's *home*.
-- The zone's *level* is the version of the stored formats that all of its servers support.
+- A *legacy VM* is one that release 0.2 created.
+- A *layout* maps device names, such as ``disk0``, to their bus addresses.
+- A VM's *short form* is the excerpt that ``one.vmpool.info`` lists, and its *spellings* record how
+  a client wrote the values that are stored in canonical form.
+- A *log event* is an EVENT element in a VM's log, which marks a stage of an operation.
 
 Begin with ``model``, and then read ``lifecycle`` and one module of ``operations``.
 Each entry below imports only those above it.

@@ -1,7 +1,7 @@
 """Decides which hosts the affinity rules of a VM's group allow for the VM.
 
-*Affined* VMs must share a host, and *anti-affined* ones must not. A migrating VM keeps anti-affined
-VMs off both of its hosts, and draws affined ones to its target.
+Affined VMs must share a host, and anti-affined ones must not. A migrating VM keeps anti-affined VMs
+off both of its hosts, and draws affined ones to its target.
 """
 
 from __future__ import annotations

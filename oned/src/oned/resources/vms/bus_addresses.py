@@ -1,12 +1,10 @@
-"""Assigns bus addresses to a VM's devices. A *layout* maps device names to their addresses.
+"""Assigns bus addresses to a VM's devices.
 
 Guests name their NICs after these addresses, so they must not change. At first they are derived
 from the template, in the order in which libvirt assigns them. That also gives the addresses in a
 domain that was started without any. The first attach or detach stores them as an item of the VM's
 OS attribute. They are not stored in DISK or NIC, because Terraform mistakes any device that changes
 for the newly attached one.
-
-A *legacy* VM is one from an earlier release: see ``hardware.is_legacy``.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
 """Builds the identities with which the leader does background work in a user's name.
 
-A login token can be restricted to one group, its *effective group* (``egid``). A VM or backup job
-stores that restriction, so that later work on it has no more rights than the owner's session had.
-``NO_EGID`` means that there is no restriction.
-
-The zone's *level* is the version of the stored formats that all of its servers support.
+A VM or backup job stores its login token's effective group (``egid``), so that later work on it has
+no more rights than the owner's session had. ``NO_EGID`` means that there is no restriction.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 Begin with ``zones``, which has the zone object and adds and removes servers.
 
 - ``raft``, ``fitness`` and ``system`` report the servers' state, health and configuration
-- ``maintenance`` transfers leadership, permits restarts, and holds the zone's *level*, which is the
+- ``maintenance`` transfers leadership, permits restarts, and holds the zone's level, which is the
   version of its stored formats
 - ``addresses``, ``clock`` and ``one_key`` accept new addresses, a new time and a new key
 - ``credentials`` turns on the protection of credentials at rest

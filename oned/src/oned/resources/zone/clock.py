@@ -1,7 +1,4 @@
-"""Implements ``one.zone.acceptclock``, which confirms the time after the clocks have jumped.
-
-``call.effect`` is an action that the server carries out after the handler has returned.
-"""
+"""Implements ``one.zone.acceptclock``, which confirms the time after the clocks have jumped."""
 
 from __future__ import annotations
 

@@ -1,9 +1,6 @@
 """API methods on the servers' fitness to lead. OpenNebula has none of them.
 
-An *impairment* is a fault, such as a wrong clock, that makes the zone prefer another leader. An
-administrator can *keep* a leader despite certain impairments.
-
-The zone's *level* is the version of its stored formats.
+An administrator can keep a leader despite certain impairments.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Decides which journals a host no longer needs.
-
-A host keeps a *journal* of the actions that it has carried out for each VM or other object.
-"""
+"""Decides which journals a host no longer needs."""
 
 from __future__ import annotations
 

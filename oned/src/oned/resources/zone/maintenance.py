@@ -1,10 +1,8 @@
 """API methods that maintain a zone's servers: transfer leadership, restart, and hold the level.
 
-OpenNebula has none of them. The *level* is the version of the stored formats, which rises after an
+OpenNebula has none of them. The level is the version of the stored formats, which rises after an
 upgrade unless it is held. Writes wait during a transfer of leadership, so one that cannot succeed
 immediately is refused before it begins.
-
-``call.effect`` is an action that the server carries out after the handler has returned.
 """
 
 from __future__ import annotations

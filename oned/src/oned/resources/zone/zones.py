@@ -2,8 +2,6 @@
 
 A server is added as a learner and becomes a voter automatically once it has caught up: the zone's
 row and the member set change in one log entry.
-
-``call.effect`` is an action that the server carries out after the handler has returned.
 """
 
 from __future__ import annotations

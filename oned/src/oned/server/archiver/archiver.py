@@ -1,8 +1,8 @@
 """Decides when this server writes to the archive, and delays purging the log until it has.
 
-The leader appends its entries at each interval, in a *round*. Every other server *assists*: it adds
+The leader appends its entries at each interval, in a round. Every other server *assists*: it adds
 missing entries once after each change of leader, which covers a new leader with a short log, and a
-lost quorum. *Upkeep* takes base snapshots, and deletes expired files.
+lost quorum.
 """
 
 from __future__ import annotations

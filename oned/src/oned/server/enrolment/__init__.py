@@ -1,7 +1,7 @@
 """Joins machines to a zone as servers, and renews their certificates.
 
 The CA's key is on one server. A small separate process serves it there, so that neither the daemon
-nor any other machine has to read it. That service is the *CA's port*, or *issuer*. Begin with
+nor any other machine has to read it. That service is the CA's port, or issuer. Begin with
 ``joining`` for the client's side, and ``issuer`` for the CA's.
 
 - ``tokens``: the join token, with a secret and the CA's fingerprint

@@ -1,4 +1,4 @@
-"""Calls the *CA's port*: the HTTPS service that joins servers and renews their certificates."""
+"""Calls the CA's port: the HTTPS service that joins servers and renews their certificates."""
 
 from __future__ import annotations
 

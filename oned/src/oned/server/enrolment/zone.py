@@ -1,8 +1,4 @@
-"""The certificates, settings and credentials that the CA's server hands out.
-
-The *zone's time* is the wall-clock time on which the servers agree. A *host* here is a DNS name or
-IP address in a certificate.
-"""
+"""The certificates, settings and credentials that the CA's server hands out."""
 
 from __future__ import annotations
 

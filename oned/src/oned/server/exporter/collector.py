@@ -1,7 +1,6 @@
 """Collects the Prometheus series of all hosts, datastores and VMs on the zone's leader.
 
-It works in short time slices, between which the event loop runs. A metric *row* is one set of
-labels with its values, and a *body* is an object's stored XML.
+It works in short time slices, between which the event loop runs.
 """
 
 from __future__ import annotations

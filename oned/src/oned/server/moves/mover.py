@@ -1,4 +1,4 @@
-"""Carries out pending *moves*, the address changes from ``oned move``, in a running server."""
+"""Carries out pending moves, the address changes from ``oned move``, in a running server."""
 
 from __future__ import annotations
 

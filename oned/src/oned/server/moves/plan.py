@@ -1,6 +1,6 @@
-"""Validates and stores *moves*: new addresses that an administrator has given to servers.
+"""Validates and stores *address moves*: new addresses that an administrator has given to servers.
 
-A move is *pending* in a file of the state directory until the zone has committed it.
+A move is pending in a file of the state directory until the zone has committed it.
 """
 
 from __future__ import annotations

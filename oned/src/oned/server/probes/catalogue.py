@@ -1,4 +1,4 @@
-"""Creates a server's *probes*: the periodic checks of its machine, files and settings."""
+"""Creates a server's probes: the periodic checks of its machine, files and settings."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Checks that this server has the keys and other files that a leader needs.
 
-``one_key`` is the key that encrypts secret attributes. A *fault* is described by a phrase that
-follows the server's name. A *notice* is reported too, but does not count against the server.
+``one_key`` is the key that encrypts secret attributes. A fault is described by a phrase that
+follows the server's name. A notice is reported too, but does not count against the server.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Reports a failure of DNS, and confirms that remembered addresses still belong to the servers.
 
 A name's *remembered* addresses are the IPs from its last successful lookup, which are used while
-DNS fails. Servers send each other their *facts* once a second.
+DNS fails. Servers send each other their facts once a second.
 """
 
 from __future__ import annotations

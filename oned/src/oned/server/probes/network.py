@@ -1,6 +1,6 @@
 """Asks the floating IP's network, as with ARP, which machine has the address, and calls it.
 
-Each *round* of questions goes to ``oned.fitness.floating_ip``, which evaluates the answers.
+Each round of questions goes to ``oned.fitness.floating_ip``, which evaluates the answers.
 """
 
 from __future__ import annotations

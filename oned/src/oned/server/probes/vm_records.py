@@ -1,4 +1,4 @@
-"""Reports VMs whose *record*, the copy of their definition beside their disks, is unwritable."""
+"""Reports VMs whose record, the copy of their definition beside their disks, is unwritable."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Starts a leader's background work once it is known that the zone's data was not rolled back.
 
-After a *cold start*, in which all servers were down, a *check* reads the log positions (*marks*)
-that earlier leaders left on *witnesses*: the hosts and Kubernetes' EndpointSlice. A mark beyond
-this log proves a *revert*, and the zone then begins a new history, as after a restore.
+After a cold start, in which all servers were down, a check reads the log positions (marks) that
+earlier leaders left on witnesses: the hosts and Kubernetes' EndpointSlice. A mark beyond this log
+proves a revert, and the zone then begins a new history, as after a restore.
 
 A server that has followed another leader since it started checks nothing, so no failover waits.
 """

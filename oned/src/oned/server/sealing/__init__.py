@@ -1,8 +1,7 @@
 """Collects a zone's keys and settings for a sealed backup, and restores them on a new machine.
 
-A *sealed* backup is encrypted with the *sealing key*, and opened with the *recovery key*. Its
-*manifest* holds those files beside the database. A *deposit* is a set of files that root has
-encrypted in advance, because the server's user cannot read them. Begin with ``layout``.
+A sealed backup is encrypted with the sealing key, and opened with the recovery key. Its manifest
+holds those files beside the database. Begin with ``layout``.
 
 - ``layout`` maps the files' names in a backup to paths
 - ``collecting`` reads the files, and ``deposits`` covers those that only root can read

@@ -1,9 +1,8 @@
-"""Keeps a server's sealing key, and the *deposits*: files that root has encrypted for its backups.
+"""Keeps a server's sealing key, and the deposits: files that root has encrypted for its backups.
 
-The *sealing key* encrypts backups, and the *recovery key* opens them. Backups are taken by the
-server's user, who must not read the CA's key, and on servers that do not have it. So root encrypts
-the CA to the recovery key, and the CA's port hands that to each member. ``authority`` is the CA's
-directory.
+Backups are taken by the server's user, who must not read the CA's key, and on servers that do not
+have it. So root encrypts the CA to the recovery key, and the CA's port hands that to each member.
+``authority`` is the CA's directory.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Installs the keys, settings and scripts in the *manifest* of a sealed (encrypted) backup.
+"""Installs the keys, settings and scripts in the manifest of a sealed (encrypted) backup.
 
 A machine that is a server of the backup's zone keeps its own files, which may be newer: a restore
 must not bring back a key that was replaced after a leak. Any other machine gets the backup's. It

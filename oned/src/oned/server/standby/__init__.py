@@ -1,4 +1,4 @@
-"""Replays a primary zone's archived log on its *standby*, a read-only zone that can take over.
+"""Replays a primary zone's archived log on its standby, a read-only zone that can take over.
 
 Begin with ``follower``, which polls the archive. ``metrics`` exports its lag and the zone's role.
 ``oned.resources.zone.standby`` decides how entries are applied.

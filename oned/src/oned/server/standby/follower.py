@@ -1,8 +1,7 @@
 """On a standby's leader, polls the primary's archive and proposes its entries.
 
-A *standby* is a read-only zone that replays the archived log of another, its *primary*. Its
-*position*, a ``Standby``, is the last entry that it has applied. If it cannot continue from there,
-it *starts again* from a *base*, a snapshot in the archive.
+The standby's position, a ``Standby``, is the last entry that it has applied. If it cannot continue
+from there, it *starts again* from a base, a snapshot in the archive.
 """
 
 from __future__ import annotations

@@ -3,12 +3,11 @@
 The leader does this continuously. Any other server may, too, because applied entries are the same
 everywhere. After a failover, it adds entries that the new leader has already purged.
 
-A *segment* is a file of consecutive entries; an empty one records that nothing changed until its
-time. A *run* is a sequence of files without a gap, and a *history* has the runs since the zone's
-last restore or rebuild. A *round* is one call of ``Appender.append``.
+A segment is a file of consecutive entries; an empty one records that nothing changed until its
+time. An *archive round* is one call of ``Appender.append``.
 
-A history gets a new *branch*, with a folder of its own, if the database has gone back in time
-without a restore. *Upkeep* uploads snapshots and deletes expired files.
+A history gets a new *archive branch*, with a folder of its own, if the database has gone back in
+time without a restore.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Derives an archive's contents and restorable windows from its file names.
 
-A *base* is a snapshot of the zone, and a *segment* is a file of consecutive log entries. A *run* is
-a set of files without a gap, and a *window* is a run with a base. A *history* is the folder with a
-zone's files between two restores or rebuilds. Times are microseconds since the epoch.
+Times are microseconds since the Unix epoch.
 """
 
 from __future__ import annotations

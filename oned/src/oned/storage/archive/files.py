@@ -1,9 +1,4 @@
-"""Lists, stores, fetches and deletes the files of an archive.
-
-Each *history*, a zone's life between two restores or rebuilds, has a folder, which a ``Name``
-identifies. It holds *bases* (snapshots) and *segments* (log entries). To *seal* a file is to
-encrypt and sign it.
-"""
+"""Lists, stores, fetches and deletes the files of an archive."""
 
 from __future__ import annotations
 

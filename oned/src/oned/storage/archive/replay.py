@@ -1,7 +1,7 @@
 """Rebuilds the zone's content at a target time or index, from an archive.
 
-A ``Route`` names the *base* (a snapshot) to start from, and the *segments* (files of log entries)
-after it. A ``Point`` identifies an entry by index, term and CRC.
+A ``Route`` names the base (a snapshot) to start from, and the segments (files of log entries) after
+it. A ``Point`` identifies an entry by index, term and CRC.
 """
 
 from __future__ import annotations

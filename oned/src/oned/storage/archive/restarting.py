@@ -1,11 +1,8 @@
 """Resynchronizes a standby from a snapshot, when the archived log cannot be followed further.
 
-A *standby* is a zone that copies another, its primary, through the primary's archive. A *base* is a
-snapshot in that archive. Each restore or rebuild of the primary begins a new *history* there.
-
-The base is restored into a temporary database, the *copy*. The rows that differ then pass through
-the standby's own log, like the primary's entries. If that takes several entries, the standby is
-marked as partial in between, and a new leader compares again.
+The base is restored into a temporary database, the *base copy*. The rows that differ then pass
+through the standby's own log, like the primary's entries. If that takes several entries, the
+standby is marked as partial in between, and a new leader compares again.
 """
 
 # ruff: noqa: S608  # names of tables and columns are constants

@@ -1,8 +1,4 @@
-"""Decides when an archive needs a new snapshot, and which of its files have expired.
-
-A *base* is a snapshot, a *run* is a set of files that cover the log without a gap, and a *window*
-is a run with a base. Each restore or rebuild of a zone begins a new *history* of files.
-"""
+"""Decides when an archive needs a new snapshot, and which of its files have expired."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""Reads the entries after a standby's position from its primary's archive, without changing it.
-
-A *standby* is a zone that copies another, its primary. A *segment* is a file of log entries, and a
-*run* is a set of files without a gap. Each restore or rebuild of the primary begins a new
-*history*.
-"""
+"""Reads the entries after a standby's position from its primary's archive, without changing it."""
 
 from __future__ import annotations
 

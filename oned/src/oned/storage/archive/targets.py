@@ -1,9 +1,6 @@
 """Resolves a restore target to a history, a base and segments. An ambiguous one is refused.
 
-A *history* has a zone's archived files between two restores or rebuilds: *bases* (snapshots) and
-*segments* (log entries). A *run* is a set of these files without a gap.
-
-A *route* is the history, run and base from which a target can be restored.
+A *restore route* is the history, run and base from which a target can be restored.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Encrypts files to a zone's recovery key with age, and signs them. This is called *sealing*.
 
-The *recovery key* decrypts and verifies. The *sealing key*, which is derived from it and held by
-the servers, can only encrypt and sign.
+The recovery key decrypts and verifies. The sealing key, which is derived from it and held by the
+servers, can only encrypt and sign.
 
 Begin with ``keys``. ``envelope`` has the file format, and ``backups`` the content of a sealed
 backup. pyrage is imported on first use, so that a server's own process never loads it.

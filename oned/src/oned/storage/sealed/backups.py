@@ -1,8 +1,7 @@
 """Seals (encrypts and signs) and unseals backups.
 
-Besides the database, a sealed backup has a *manifest* with the files of the zone's identity, such
-as its keys. A *deposit* is a separately encrypted bundle of files that the server includes, but may
-not read.
+Besides the database, a sealed backup has a manifest with the files of the zone's identity, such as
+its keys.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Reads and derives the keys of sealed (encrypted and signed) files.
 
-The *recovery key* decrypts and verifies. The *sealing key* is derived from it, and can only encrypt
-and sign. No error quotes a key file's content.
+No error quotes a key file's content.
 """
 
 from __future__ import annotations

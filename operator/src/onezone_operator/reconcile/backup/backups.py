@@ -3,7 +3,7 @@
 A zone takes one backup at a time, oldest first. An attempt's parameters are written to the backup's
 status before its Job is created, so the progress can always be observed. No step here waits: the
 rest of the plan continues while a Job runs. The planners change nothing: each returns a step, or
-None if there is nothing to do. A *sealed* backup is an encrypted one.
+None if there is nothing to do.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Plans how a zone gets its database: created empty, imported, restored or rebuilt.
 
 The *seed* is the first server, which creates the database. A *forced bootstrap* rebuilds the zone
-on one server, following a *request* in the servers' ConfigMap. A *sealed* backup is encrypted, and
-its *bundle* holds the zone's spec and Secrets. Begin with ``seed``, then read ``forced_bootstrap``.
+on one server, following a *bootstrap request* in the servers' ConfigMap. Begin with ``seed``, then
+read ``forced_bootstrap``.
 
 - ``restore``, ``importing``: a new zone from a backup, or from OpenNebula's database.
 - ``restore_sources``, ``source_check``, ``point_in_time``: finding and verifying what is restored.

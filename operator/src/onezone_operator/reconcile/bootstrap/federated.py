@@ -1,8 +1,7 @@
 """Checks and describes the effect of a Restore or RecoverQuorum task on a zone's federation.
 
-In a federation, a *master* zone shares its users and other accounts with *slave* zones. A restored
-master takes their newer accounts, unless the task sets rollBackAccounts. A task's *preview* tells
-the user what it will do.
+A restored master takes its slaves' newer accounts, unless the task sets rollBackAccounts. A task's
+preview tells the user what it will do.
 """
 
 from __future__ import annotations

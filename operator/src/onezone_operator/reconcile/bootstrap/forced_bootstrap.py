@@ -1,12 +1,9 @@
 """Plans RecoverQuorum and Restore: the zone is rebuilt on one server, and the others rejoin.
 
-Both tasks discard data that only the other servers have. So both show a *preview* in their status
-and need a confirmation, and a quorum is recovered only if it is certainly lost. All pods are
-stopped, and a *request* in the ConfigMap names the server to rebuild on. It starts first; the
-others then rename their old databases and join empty. Volumes are kept.
-
-A *task* is a OneZoneTask, the resource that requests one operation on a zone. To *plan* an action
-is to return a ``Step`` that describes it, which the caller executes.
+Both tasks discard data that only the other servers have. So both show a preview in their status and
+need a confirmation, and a quorum is recovered only if it is certainly lost. All pods are stopped,
+and a request in the ConfigMap names the server to rebuild on. It starts first; the others then
+rename their old databases and join empty. Volumes are kept.
 """
 
 from __future__ import annotations

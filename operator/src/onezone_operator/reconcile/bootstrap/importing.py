@@ -3,9 +3,6 @@
 A Job performs a dry run, a user approves its digest with an annotation, and then the zone starts as
 from a backup. Nothing is stored: each reconciliation derives the phase from the Job and the
 annotation. Until the approval, a zone has neither Secrets nor volumes.
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
-is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Chooses the server from which a RecoverQuorum task opens a copy: see ``reconcile.copies``.
 
-A *copy* is a OneZone with another one's volumes. *Opening* rebuilds it as a separate, inactive
-zone.
+*Opening* rebuilds a copy as a separate, inactive zone.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Checks the target of a point-in-time Restore task before the servers are stopped.
 
-The archive of a zone's log can hold several *histories* (timelines): each restore begins a new one.
+The archive of a zone's log can hold several histories (timelines): each restore begins a new one.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Merges the spec that is saved in a sealed (encrypted) backup into a new zone's spec.
 
-Specs are plain JSON here, as the API server has them. A *path* is the keys below ``spec``. A
-*stated* field is one that the new OneZone's author has written, and it overrides the saved value.
+Specs are plain JSON here, as the API server has them. A *stated* field is one that the new
+OneZone's author has written, and it overrides the saved value.
 """
 
 from __future__ import annotations

@@ -2,10 +2,6 @@
 
 A zone is bootstrapped once. The CA's Secret, the status and every volume record that, and while any
 of them exists, no server may create a database again.
-
-The *seed* is the zone's first server. To *plan* an action is to return a ``Step`` that describes
-it, which the caller executes. A *wait* is a step that changes nothing, and tells the user why. A
-planner returns None if there is nothing to do.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
 """Plans the Job that verifies a restore's source, before a zone is stopped or created.
 
-This *check* is for backups and archives that may be *sealed*: encrypted, and readable only with a
+This check is for backups and archives that may be sealed: encrypted, and readable only with a
 recovery key.
-
-The *source* is the backup or archive to restore. To *plan* an action is to return a ``Step`` that
-describes it, which the caller executes.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Plans the start of a new zone from a sealed (encrypted) backup or an encrypted archive.
 
-A Job verifies the source, and copies a backup's *bundle* (the saved spec and Secrets) into a
-Secret. The operator completes the OneZone's spec from it, and creates the Secrets. Until then, the
-zone has neither keys nor volumes. The original's addresses are restored only once the zone is
-active, which shows that the original is gone.
+A Job verifies the source, and copies a backup's bundle (the saved spec and Secrets) into a Secret.
+The operator completes the OneZone's spec from it, and creates the Secrets. Until then, the zone has
+neither keys nor volumes. The original's addresses are restored only once the zone is active, which
+shows that the original is gone.
 """
 
 from __future__ import annotations

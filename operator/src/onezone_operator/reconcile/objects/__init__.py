@@ -1,7 +1,7 @@
 """Plans the Kubernetes objects that support a zone's servers.
 
-*Drift* is a difference between a live object and its desired manifest. A *foreign* object has one
-of the zone's names but does not belong to it, and a *spare* one is no longer needed. Begin with
+*Drift* is a difference between a live object and its desired manifest. A foreign object has one of
+the zone's names but does not belong to it, and a spare one is no longer needed. Begin with
 ``drift``.
 
 - ``certificates``: issuing certificates, and rotating the CA.

@@ -3,10 +3,6 @@
 A rotation has three stages: the next CA is trusted, then it issues, then the previous one is
 dropped. Each waits until every member confirms the one before in its ``/status``. Secrets reach the
 servers at different times, but any two servers accept each other throughout.
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
-is a step that changes nothing, and tells the user why. A planner returns None if there is nothing
-to do.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
-"""Plans the *companions*, FireEdge and OneFlow, which are separate workloads beside a zone.
+"""Plans the companions, FireEdge and OneFlow, which are separate workloads beside a zone.
 
 They are planned after the servers, so that their failures block nothing else. They run only beside
 an active zone. While the zone has no leader, they are left as they are.
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
-is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations

@@ -2,9 +2,6 @@
 
 A ``spec.config`` that is invalid or not allowed is never written. The zone keeps the oned.conf that
 it has, and is managed as usual in every other respect.
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
-is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations

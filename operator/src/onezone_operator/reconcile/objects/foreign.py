@@ -1,4 +1,4 @@
-"""Detects *foreign* objects, which have a name that a zone needs but do not belong to it."""
+"""Detects foreign objects, which have a name that a zone needs but do not belong to it."""
 
 from __future__ import annotations
 

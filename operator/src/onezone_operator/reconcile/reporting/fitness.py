@@ -1,8 +1,4 @@
-"""Evaluates the condition AllServersFit, which no other condition and no step depends on.
-
-A server is *fit* to lead unless it has an *impairment*, a fault such as a wrong clock or a slow
-disk.
-"""
+"""Evaluates the condition AllServersFit, which no other condition and no step depends on."""
 
 from __future__ import annotations
 

@@ -1,12 +1,11 @@
-"""Decides a zone's *standing*: whether its spec is Reconciled, Reconciling or Stalled.
+"""Decides the *zone standing*: whether its spec is Reconciled, Reconciling or Stalled.
 
 A spec is stalled if the operator refuses it, or if somebody has to correct something first. It is
 reconciled only if the plan has nothing left to do, so every unknown wait counts as work in
 progress. Refusals are derived from the observed state, not only from the step, so that a repair
 cannot hide one.
 
-``step`` is the action that this reconciliation has planned. A *wait* is a step that changes
-nothing, and tells the user why. A *fenced* server keeps running, but is cut off from its zone.
+``step`` is the action that this reconciliation has planned.
 """
 
 from __future__ import annotations

@@ -4,8 +4,7 @@ The operator never makes a zone leave, never promotes one, and never resumes a m
 those need a person's decision. So does a second join, which a user requests by putting a new token
 into the Secret.
 
-A *federation* is a group of zones that share their accounts: one *master* and its *slaves*. A zone
-joins with a *token* from the Secret that spec.federation names.
+A zone joins with a token from the Secret that spec.federation names.
 """
 
 from __future__ import annotations

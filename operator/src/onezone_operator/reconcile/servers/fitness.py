@@ -1,9 +1,8 @@
 """Reads the servers' fitness to lead, and chooses a successor by it.
 
-An *impairment* is a fault, such as a wrong clock, that makes a server less fit. The servers detect
-these themselves, and an impaired leader transfers leadership without the operator, unless an
-administrator *keeps* it as the leader despite them. Fitness never delays a step: it only decides
-which pod is replaced first, and which server leads next.
+The servers detect their impairments themselves, and an impaired leader transfers leadership without
+the operator, unless an administrator keeps it as the leader despite them. Fitness never delays a
+step: it only decides which pod is replaced first, and which server leads next.
 """
 
 from __future__ import annotations

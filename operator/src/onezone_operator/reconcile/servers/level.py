@@ -1,8 +1,8 @@
 """Plans and reports the hold on the zone's level, which keeps a downgrade possible.
 
-The *level* is the version of the zone's stored formats. Unless it is held, it rises once all
-servers support the next one. The hold is stored in the zone, not in oned.conf. So it applies to
-every leader and to servers that were down, and can be released without a restart.
+Unless the zone level is held, it rises once all servers support the next one. The hold is stored in
+the zone, not in oned.conf. So it applies to every leader and to servers that were down, and can be
+released without a restart.
 """
 
 from __future__ import annotations

@@ -3,11 +3,6 @@
 The membership is the source of truth. A pod without a member, or a member without a pod, is an
 unfinished step, and is completed before ``spec.replicas`` is considered. So changing 5 → 3 → 5 only
 finishes the step that is in progress.
-
-A *member* is a server that is registered in Raft: a *learner* until it has caught up, then a
-*voter*. Its *ordinal* is the number in its pod's name. To *plan* an action is to return a ``Step``
-that describes it, which the caller executes. A *wait* is a step that changes nothing, and tells the
-user why.
 """
 
 from __future__ import annotations

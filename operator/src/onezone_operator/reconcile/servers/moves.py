@@ -1,8 +1,8 @@
 """Chooses a server to move out of a failure domain that holds a majority, and decides when.
 
-A failure domain is a value of a node label (the *key*), such as one node or availability zone. A
-*move* deletes a pod so that it is scheduled elsewhere. Each *attempt* is recorded on the
-StatefulSet first.
+A failure domain is a value of a node label (the key), such as one node or availability zone. A *pod
+move* deletes a pod so that it is scheduled elsewhere. Each attempt is recorded on the StatefulSet
+first.
 """
 
 from __future__ import annotations

@@ -1,13 +1,12 @@
 """Plans the limits with which the scheduler keeps a majority out of one failure domain.
 
-A *limit* is a topology spread constraint on the number of servers per value of a node label (the
-*key*). The *placement* is the set of limits, as recorded in an annotation of the StatefulSet.
+A *placement limit* is a topology spread constraint on the number of servers per value of a node
+label (the key). The *pod placement* is the set of limits, as recorded in an annotation of the
+StatefulSet.
 
 A limit is set once there are three domains and the servers satisfy it, so it strands no volume. It
 stays while nodes come and go, and is lifted only after a server has waited for a node in vain.
 The scheduler enforces it even while the operator is down.
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes.
 """
 
 from __future__ import annotations

@@ -4,9 +4,6 @@ Pods are deleted, not evicted: the disruption budget would block an eviction exa
 needed. The leader first transfers leadership in a step of its own, so that it can still forward
 calls that arrive on the old route. If the transfer fails, it keeps its pod. A leader that would
 get leadership back at once transfers it only as it stops.
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *fenced*
-server keeps running, but is cut off from its zone.
 """
 
 from __future__ import annotations

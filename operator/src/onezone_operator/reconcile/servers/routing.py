@@ -1,6 +1,6 @@
 """Checks that the leader Service routes to the leader, and plans its repair.
 
-The *route* is the Service's EndpointSlice, which also records the Raft term of its writer. Normally
+The route is the Service's EndpointSlice, which also records the Raft term of its writer. Normally
 the leader writes it itself, within moments. The operator only repairs a route that stays wrong.
 Unlike a leader, it may also lower the route's term, after the volumes were rolled back.
 """

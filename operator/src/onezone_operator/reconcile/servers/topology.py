@@ -1,7 +1,6 @@
 """Computes in which failure domains the servers run, and where else they could.
 
-A *domain* is the set of nodes with the same value of a label, the *key*. The *limit* is the most
-servers that one domain may hold.
+A *failure domain* is the set of nodes with the same value of a label, the key.
 """
 
 from __future__ import annotations

@@ -7,9 +7,6 @@ the spec means an unfinished change, and the volumes show how far it has got.
 
 A new storage class, or a size to which Kubernetes refuses to expand, only changes the template.
 Servers get it when they are replaced (OneZoneTask ReplaceServer).
-
-To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
-is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations

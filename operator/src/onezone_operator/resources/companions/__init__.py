@@ -1,4 +1,4 @@
-"""Describes the *companions*, which run beside a zone: FireEdge (a web UI) and OneFlow.
+"""Describes the companions, which run beside a zone: FireEdge (a web UI) and OneFlow.
 
 Begin with ``base``, the interface that ``fireedge`` and ``oneflow`` implement.
 ``resources.companion_objects`` builds their Kubernetes objects.

@@ -1,4 +1,4 @@
-"""The interface of a *companion*: FireEdge or OneFlow, which the operator runs beside a zone.
+"""The interface of a companion: FireEdge or OneFlow, which the operator runs beside a zone.
 
 A ``Link`` has what a companion must know about its zone, such as IDs, endpoints and the Raft term.
 """

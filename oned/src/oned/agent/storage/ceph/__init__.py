@@ -1,7 +1,7 @@
 """The storage backend for Ceph: disks and images are RBD images, which all hosts reach.
 
-An RBD image's metadata names its *owner*: the zone, and the VM or image. A disk's also has the
-*epoch*, a number that grows each time its VM is placed on a host, and locks out earlier hosts.
+An RBD image's metadata names its owner: the zone, and the VM or image. A disk's also has the epoch,
+a number that grows each time its VM is placed on a host, and locks out earlier hosts.
 
 Begin reading at ``rbd``, which manages one RBD image. ``volume``, ``content``, ``images`` and
 ``backups`` build the backend on it. ``adoption`` and ``exports`` handle OpenNebula's images and

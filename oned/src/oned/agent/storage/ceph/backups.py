@@ -1,7 +1,6 @@
 """Backs up and restores an RBD image.
 
-A *checkpoint*, which tracks the changes since a backup, is an RBD snapshot. A *chain* is the qcow2
-files of a full backup and its increments.
+A checkpoint, which tracks the changes since a backup, is an RBD snapshot.
 """
 
 from __future__ import annotations

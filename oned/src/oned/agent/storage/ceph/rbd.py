@@ -1,7 +1,7 @@
 """Creates, reverts and deletes an RBD image, in ways that survive a crash.
 
 A restored zone reuses IDs, so a name such as ``one-7`` does not tell whose image it is. Each image
-is filled under a temporary name, marked in its metadata with its *owner* (the zone, and the VM or
+is filled under a temporary name, marked in its metadata with its owner (the zone, and the VM or
 image), and then renamed. *Former* images are those in which OpenNebula's reverts have left an
 image's older snapshots.
 """

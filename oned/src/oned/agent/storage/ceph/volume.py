@@ -1,8 +1,7 @@
 """A disk that is an RBD image: a thin clone, an empty volume, or an image used in place.
 
-A *placement* is a VM's stay on one host, and each has a higher *epoch* than the last. A placement
-that takes the disk over adds a key with its epoch to the image's metadata, and the highest epoch
-owns it. With a single key, a late write could lower the epoch.
+A placement that takes the disk over adds a key with its epoch to the image's metadata, and the
+highest epoch owns it. With a single key, a late write could lower the epoch.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The storage backend for files: disks in their VM's directory, local or on a shared file system.
 
-A disk is a *copy* of its image, a *thin* qcow2 overlay on it, or a *link* to an image that is used
-in place. Every VM has such a directory, so actions and other backends may use these modules.
+A disk is a copy of its image, a thin qcow2 overlay on it, or a link to an image that is used in
+place. Every VM has such a directory, so actions and other backends may use these modules.
 
 Begin reading at ``local`` and ``shared``, the two kinds of directory. ``volume`` and ``content``
 handle one disk, and ``images`` the files of images. ``adoption`` converts OpenNebula's files.

@@ -1,7 +1,6 @@
 """Backs up and restores a disk that is a file.
 
-A *checkpoint*, which tracks the changes since a backup, is a dirty bitmap in a qcow2 file. A
-*chain* is the files of a full backup and its increments.
+A checkpoint, which tracks the changes since a backup, is a dirty bitmap in a qcow2 file.
 """
 
 from __future__ import annotations

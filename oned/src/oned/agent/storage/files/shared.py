@@ -1,8 +1,8 @@
 """A VM's directory on a file system that all hosts mount.
 
-A host's journal cannot reject the orders of other hosts. So each *placement* of a VM on a host has
-a higher *epoch*, and adds an empty file with that number to the VM's directory. The highest epoch
-owns the disks. That needs no lock which a dead host could keep. QEMU's image lock covers the time
+A host's journal cannot reject the orders of other hosts. So each placement of a VM on a host has a
+higher epoch, and adds an empty file with that number to the VM's directory. The highest epoch owns
+the disks. That needs no lock which a dead host could keep. QEMU's image lock covers the time
 between a check and its effect.
 """
 

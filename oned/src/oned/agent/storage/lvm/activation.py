@@ -1,10 +1,7 @@
 """Activates and deactivates a logical volume, and finishes what an interrupted order has left.
 
-``handle`` names the volume, and ``found`` or ``listing`` has all volumes of its group by name. Tags
-name a volume's *holder*, the only host that may activate it for writing, and the *epoch*, a number
-that grows with each *placement* of its VM on a host. A *thick* volume is one outside a thin pool. A
-*pending replacement* is a complete volume ``NAME.next``, from a revert or restore, that has yet to
-take the volume's name.
+A *pending replacement* is a complete volume ``NAME.next``, from a revert or restore, that has yet
+to take the volume's name.
 """
 
 from __future__ import annotations

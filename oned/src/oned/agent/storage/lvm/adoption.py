@@ -1,7 +1,6 @@
 """Adopts OpenNebula's logical volumes, by tagging them with their owner and holder.
 
-The *holder* is the only host that may activate a volume for writing. Nothing that a guest uses is
-deactivated.
+Nothing that a guest uses is deactivated.
 """
 
 from __future__ import annotations

@@ -3,9 +3,7 @@
 Unless one command makes a volume complete, it is filled under a temporary name, and then renamed. A
 pool is always as large as all its volumes and snapshots together, so it cannot run full.
 
-``handle`` names the volume, and ``found`` or ``listing`` has all volumes of its group by name. A
-host *holds* a volume or pool if a tag says that only it may activate it. A *thick* volume is one
-outside a thin pool.
+A host *holds a volume* or pool if a tag says that only it may activate it.
 """
 
 from __future__ import annotations

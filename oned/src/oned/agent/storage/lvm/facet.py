@@ -1,9 +1,4 @@
-"""The host interface for LVM: the logical volumes of one group, and their devices on this host.
-
-A *thick* volume is an ordinary one, outside any thin pool. A *stand-in* is a device-mapper device
-that QEMU opens in place of a thin volume during a live migration, until the volume can be
-activated.
-"""
+"""The host interface for LVM: the logical volumes of one group, and their devices on this host."""
 
 from __future__ import annotations
 

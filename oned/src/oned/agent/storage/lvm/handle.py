@@ -1,7 +1,6 @@
 """An order's handle on one logical volume, with its snapshots and unfinished copies.
 
-``found`` has all volumes of the group by name. A *placement* is a VM's stay on one host. Each has a
-higher *epoch* than the last, which it records in a tag on the VM's volumes.
+Each placement records its epoch in a tag on the VM's volumes.
 """
 
 from __future__ import annotations

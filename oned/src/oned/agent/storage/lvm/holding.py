@@ -1,10 +1,7 @@
-"""Keeps a writable volume active on one host only: its *holder*, which an LVM tag names.
+"""Keeps a writable volume active on one host only: its holder, which an LVM tag names.
 
 The kernel reads a thin pool's metadata only once, so a pool that is active on two hosts gets
 corrupted. A host sets the tag before it activates anything, and removes it after deactivating.
-
-``handle`` names the volume, and ``found`` or ``listing`` has all volumes of its group by name. A
-*stand-in* is a device through which a migrated guest uses a thin volume.
 """
 
 from __future__ import annotations

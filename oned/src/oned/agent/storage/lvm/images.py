@@ -1,7 +1,7 @@
 """Creates and deletes images in a volume group: read-only volumes, or thin ones if persistent.
 
 ``work`` has the same arguments as for image files, plus the logical volume as ``volume``. The file
-at ``path`` is only for staging. A host *holds* a volume if a tag says that only it may activate it.
+at ``path`` is only for staging.
 """
 
 from __future__ import annotations

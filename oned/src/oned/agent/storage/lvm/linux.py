@@ -1,8 +1,6 @@
 """Implements ``facet.Group`` with ``sudo lvm`` and ``sudo dmsetup``.
 
-Data is copied without sudo, as a member of the Unix group ``disk``. A *thick* volume is one outside
-a thin pool. A *stand-in* is a device-mapper device that QEMU opens in place of a thin volume during
-a live migration.
+Data is copied without sudo, as a member of the Unix group ``disk``.
 """
 
 from __future__ import annotations

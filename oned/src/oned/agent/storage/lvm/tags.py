@@ -1,7 +1,4 @@
-"""The LVM tags through which hosts coordinate their use of logical volumes.
-
-An *epoch* is a number that grows each time a VM is placed on a host.
-"""
+"""The LVM tags through which hosts coordinate their use of logical volumes."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
 """A disk that is a logical volume. libvirt opens it through a link in the VM's directory.
 
-Two hosts can have a *thick* (ordinary) volume open during a live migration, but never a thin pool.
-So for a thin volume, the target gives QEMU a placeholder device, the *stand-in*, and connects it
-once the source has closed the pool.
+Two hosts can have a thick (ordinary) volume open during a live migration, but never a thin pool. So
+for a thin volume, the target gives QEMU a placeholder device, the stand-in, and connects it once
+the source has closed the pool.
 
-A *placement* is a VM's stay on one host. To *take a volume over* is to tag it with this host and
-placement, which locks out other hosts. A *stored* VM is stopped or undeployed.
+To *take a volume over* is to tag it with this host and placement, which locks out other hosts. A
+*stored VM* is stopped or undeployed.
 """
 
 from __future__ import annotations

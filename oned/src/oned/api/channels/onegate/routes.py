@@ -2,8 +2,7 @@
 
 Any server serves reads, and updates go to the leader. A guest acts as its VM's owner.
 
-``work`` holds the client's address, and the account that is charged for the request's CPU time. A
-``Refusal`` is an HTTP error.
+``work`` holds the client's address, and the account that is charged for the request's CPU time.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Listens on the port of OneGate, the HTTP API for *guests*, the systems inside VMs.
+"""Listens on the port of OneGate, the HTTP API for guests, the systems inside VMs.
 
 The port has its own connection limits, so that guests cannot crowd out the main API.
 """

@@ -1,7 +1,6 @@
-"""Builds the JSON documents of OneGate, the API for *guests*, the systems inside VMs.
+"""Builds the JSON documents of OneGate, the API for guests, the systems inside VMs.
 
-Each document is an excerpt of what the main API shows to the owner of the guest's VM. A
-*reservation* is a network made of addresses that were taken from a parent network.
+Each document is an excerpt of what the main API shows to the owner of the guest's VM.
 """
 
 from __future__ import annotations

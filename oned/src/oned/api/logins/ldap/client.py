@@ -1,7 +1,6 @@
 """Verifies a password with LDAP servers.
 
-A *directory* is a set of replicated servers, which are tried in order. The functions block, and the
-module is imported at its first use.
+The functions block, and the module is imported at its first use.
 
 ``path`` is the LDAP configuration file. ``folder`` is its parent, against which a relative CA file
 is resolved.

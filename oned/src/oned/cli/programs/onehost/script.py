@@ -1,6 +1,6 @@
 """Builds the shell script that prepares a host, from ``oned.agent.protocol.requirements``.
 
-Each *step* has a test, and changes the host only if that fails. So the script can be repeated, and
+Each step has a test, and changes the host only if that fails. So the script can be repeated, and
 with ``--plan`` it lists what it would do. Each line of its output is ``KIND: TEXT``:
 
 - ``change``: a step that is needed.

@@ -1,6 +1,6 @@
 """Creates an image from a file on this machine.
 
-The file is sent in parts, through a server, to the *host* that stores the datastore's images.
+The file is sent in parts, through a server, to the host that stores the datastore's images.
 """
 
 from __future__ import annotations

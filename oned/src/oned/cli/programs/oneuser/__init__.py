@@ -1,7 +1,7 @@
 """Declares ``oneuser``, which manages user accounts.
 
 ``commands`` adds the commands about passwords, and ``tokens`` those about login tokens. A token may
-be restricted to one of its user's groups, the *effective group* (EGID).
+be restricted to one of its user's groups, the effective group (EGID).
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The sections of ``onevm show``.
 
-An *operation* is a change of a VM that is in progress, such as a migration. It runs as a series of
-*steps*, which may send *orders* (commands) to hosts.
+An operation in progress runs as a series of steps, which may send orders to hosts.
 """
 
 from __future__ import annotations

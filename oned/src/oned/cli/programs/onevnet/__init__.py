@@ -1,8 +1,4 @@
-"""Declares ``onevnet``, which manages virtual networks. ``updatear`` is in ``commands``.
-
-A network has *address ranges* (AR). A *lease* is an address that is in use or on hold, and a
-*reservation* is a network made of another network's addresses.
-"""
+"""Declares ``onevnet``, which manages virtual networks. ``updatear`` is in ``commands``."""
 
 from __future__ import annotations
 

@@ -1,9 +1,5 @@
 """Declares ``onezone``, which manages zones, their servers and their federation.
 
-A *zone* is one control plane: servers that replicate a database with Raft. In a *federation*, slave
-zones copy the users and groups of a master zone. An *impairment* is a fault that makes a server
-less fit to lead.
-
 Continue with ``commands``, which has the commands about servers, and adds those of the other
 modules. ``survey`` asks the servers for their status. ``connecting`` sets up a client, after
 ``first_contact`` has verified the zone.

@@ -1,6 +1,6 @@
 """``onezone activate``: lets an imported or restored zone begin to manage its hosts.
 
-An imported zone then *adopts*, or takes over, the existing VMs and images.
+An imported zone then adopts, or takes over, the existing VMs and images.
 """
 
 from __future__ import annotations

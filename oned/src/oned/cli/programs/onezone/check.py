@@ -1,7 +1,6 @@
 """``onezone check``: collects the problems that a zone's servers report, and prints them.
 
-A *concern* is one finding with its remedy: a problem, or a mere notice. A server's *fitness* is its
-ability to lead the zone.
+A *concern* is one finding with its remedy: a problem, or a mere notice.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Builds ``onezone``, and adds the commands about a zone's servers.
 
-For ``list`` and ``show``, it also adds the live status of zones and servers to their XML. An
-*impairment* is a fault that makes a server less fit to lead.
+For ``list`` and ``show``, it also adds the live status of zones and servers to their XML.
 """
 
 from __future__ import annotations

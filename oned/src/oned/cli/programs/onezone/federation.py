@@ -1,7 +1,4 @@
-"""``onezone federation``: invite, join, inspect, leave, expel and promote zones.
-
-In a federation, *slave* zones copy the shared objects, such as users, from the *master* zone.
-"""
+"""``onezone federation``: invite, join, inspect, leave, expel and promote zones."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 """Verifies a zone that this client may not know yet, for ``onezone connect``.
 
 An *anchor* is what the client trusts beforehand: the CA with the user's fingerprint, the saved CAs,
-or the system's. The *bundle* is the zone's list of CAs, which has two during a rotation. Anyone on
-the network can forge the first, unverified download of the bundle, so it only supplies the anchor.
-The bundle that is saved comes from a second download, which the anchor has verified.
+or the system's. Anyone on the network can forge the first, unverified download of the zone's list
+of CAs (the bundle), so it only supplies the anchor. The bundle that is saved comes from a second
+download, which the anchor has verified.
 """
 
 from __future__ import annotations

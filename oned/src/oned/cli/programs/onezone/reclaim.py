@@ -1,7 +1,6 @@
 """``onezone reclaim``: updates a restored database from the VMs and backups that really exist.
 
-After a restore, the zone compares its database with its hosts and datastores, the *sources*. To
-*reclaim* a VM is to bring the database in line with what they report about it.
+After a restore, the zone compares its database with its hosts and datastores, the sources.
 """
 
 from __future__ import annotations

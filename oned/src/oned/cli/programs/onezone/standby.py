@@ -1,7 +1,4 @@
-"""``onezone handover`` and ``onezone promote``: switch from a primary zone to its standby.
-
-A *standby* is a read-only zone that follows the archived log of another, its *primary*.
-"""
+"""``onezone handover`` and ``onezone promote``: switch from a primary zone to its standby."""
 
 from __future__ import annotations
 

@@ -5,9 +5,8 @@ Each module here adds its commands to ``group.onedb``, and is imported only when
 command or change its summary. Some commands work on the database file, and others through the API
 of the running zone (see ``live``).
 
-A *location* is a path, or a ``file://`` or ``s3://`` URL. A *sealed* backup is encrypted, and
-includes the zone's keys and settings. An *archive* holds backups and the log entries after them,
-for a restore to a point in time. Begin with ``group``, and then ``backups``.
+A *location* is a path, or a ``file://`` or ``s3://`` URL. Begin with ``group``, and then
+``backups``.
 """
 
 from oned.cli.command import run

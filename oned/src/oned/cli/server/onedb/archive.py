@@ -1,8 +1,4 @@
-"""``onedb archive-list``, and the options and report of a restore to a point in time.
-
-An *archive* holds backups, its *bases*, and the log entries after them. Each restore or rebuild of
-the zone begins a new *history* in it. A *window* is a gapless period that can be restored.
-"""
+"""``onedb archive-list``, and the options and report of a restore to a point in time."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Commands that write, verify, list and delete backups.
-
-A *sealed* backup is encrypted and signed, and includes the zone's keys and settings.
-"""
+"""Commands that write, verify, list and delete backups."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The commands that show and edit the stored XML (*body*) of objects, through a running zone."""
+"""The commands that show and edit the stored XML (body) of objects, through a running zone."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Turns this machine into the first server of a restored zone: its only voter.
 
-A *sealed* backup also brings the zone's keys, certificates and settings, in its *manifest*.
+A sealed backup also brings the zone's keys, certificates and settings, in its manifest.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Brings a zone back on this machine, for ``onedb restore`` and its short form ``onedb recover``.
 
-It takes the newest *source* (see ``sources``), unless the user asks for an older one, and makes
-this machine the zone's *first server*: its only voter.
+It takes the newest source (see ``sources``), unless the user asks for an older one, and makes this
+machine the zone's first server: its only voter.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""Commands that create a database from a backup or an archive: ``restore`` and ``prepare``.
-
-An *archive* holds backups and the log entries after them, for a restore to a point in time. A
-*sealed* backup is encrypted, and includes the zone's keys and settings. To *rebuild* a zone is to
-start it again with one server, the *first server*, as its only voter.
-"""
+"""Commands that create a database from a backup or an archive: ``restore`` and ``prepare``."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """``onedb seal`` and ``onedb unseal``: turn on sealed backups, and unpack one.
 
-A *sealed* backup is encrypted and signed. Opening it takes the *recovery key*.
+Opening a sealed backup takes the recovery key.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Finds the *sources* from which a zone can be restored, and orders them by age.
+"""Finds the data from which a zone can be restored (*restore sources*), and orders it by age.
 
-A source is this server's database, the archive of the log, or a backup. Each restore or rebuild of
-a zone begins a new *history*. Log positions can be compared only within one history.
+A source is this server's database, the archive of the log, or a backup. Log positions can be
+compared only within one history of the zone.
 """
 
 from __future__ import annotations

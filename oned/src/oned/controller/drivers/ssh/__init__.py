@@ -1,6 +1,6 @@
 """The SSH driver, which runs ``oned.agent`` on hosts.
 
-The *agent* carries out the leader's orders and queries, and exchanges JSON lines with it over its
+The agent carries out the leader's orders and queries, and exchanges JSON lines with it over its
 standard input and output. Begin with ``launch``.
 
 - ``driver``: imports the rest once a zone has hosts

@@ -1,7 +1,7 @@
 """The leader's connection to the agent on one host, in the protocol ``oned.agent.protocol.wire``.
 
-Concurrent *calls* share the agent's standard input and output, as JSON lines with a call ID. Once
-the connection has failed, every call raises ``Unreachable``.
+Concurrent *agent calls* share the agent's standard input and output, as JSON lines with a call ID.
+Once the connection has failed, every call raises ``Unreachable``.
 """
 
 from __future__ import annotations

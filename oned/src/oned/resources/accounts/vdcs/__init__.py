@@ -1,6 +1,6 @@
 """Virtual data centers (VDCs), which give groups access to infrastructure.
 
-A VDC's *members* are clusters, hosts, datastores and networks. Each of its groups gets ACL rules
+*VDC members* are clusters, hosts, datastores and networks. Each of a VDC's groups gets ACL rules
 for each member. Begin with ``model``; ``methods`` has the API, and ``grants`` maintains the rules.
 """
 

@@ -1,7 +1,7 @@
 """The API methods of virtual data centers, ``one.vdc.*``.
 
-A VDC gives its groups ACL rules for its *members*: clusters, hosts, datastores and networks of any
-zone. *Grants* record those rules. Deleted groups, members and zones are removed from VDCs here too.
+Grants record the ACL rules that a VDC gives its groups. Deleted groups, members and zones are
+removed from VDCs here too.
 """
 
 from __future__ import annotations

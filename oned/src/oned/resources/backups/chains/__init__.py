@@ -1,9 +1,9 @@
 """Reconciles the zone's backup images with their datastores, after a restore or rebuild.
 
 The database may then be older than the backup files. So all backups are *held* (not extended,
-merged or deleted) until a *survey* has listed their datastore. Where files and images differ, a
-*difference* is stored, which an administrator *reclaims*: applies to the images. A *chain* is a
-full backup with its increments. Read the modules in this order:
+merged or deleted) until a survey has listed their datastore. Where files and images differ, a
+difference is stored, which an administrator reclaims: applies to the images. Read the modules in
+this order:
 
 - ``opening``: holds all backups, and requeues those that were running.
 - ``stored``: parses a datastore's metadata of one backup.

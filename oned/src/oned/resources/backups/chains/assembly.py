@@ -1,7 +1,7 @@
 """Links the backups of one VM into chains: a full backup followed by its increments.
 
 Numbers and dates do not show what belongs together: a VM has many chains, and a zone may have
-continued the same one both before and after it was restored. So backups are linked by *label*, a
+continued the same one both before and after it was restored. So backups are linked by label, a
 unique name: each increment records its parent's. A *merge* is a full backup that replaces the
 oldest part of a chain.
 """

@@ -1,8 +1,7 @@
 """Compares one directory of a backup datastore with the zone's images, and stores what differs.
 
-This is part of the *survey* that follows a restore of the zone; until it ends, backups are *held*
-unchanged. A backup's *source* is its ID in the datastore, and its *label* the name by which an
-increment refers to its parent. A *chain* is a full backup with its increments.
+This is part of the survey that follows a restore of the zone; until it ends, backups are held
+unchanged.
 """
 
 from __future__ import annotations

@@ -1,9 +1,7 @@
 """Begins the survey of the backup datastores, or stops waiting for one of them.
 
-After the zone is restored, the *survey* compares its backup images with the real files. Until then
-the backups are *held*: nothing extends, merges or deletes them.
-
-An *order* is a stored action that the leader sends to a host after the commit.
+After the zone is restored, the survey compares its backup images with the real files. Until then
+the backups are held: nothing extends, merges or deletes them.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Updates a VM's backup images to match their datastore, after the zone was restored.
 
-A *difference* lists the changes that the survey of the datastore has found. A VM's *chain* is the
-image that its next incremental backup extends, starting from a *checkpoint*. No file is changed.
+A difference lists the changes that the survey of the datastore has found. A VM's chain is the image
+that its next incremental backup extends, starting from a checkpoint. No file is changed.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Stores the differences between a VM's backup images and the files in their datastore.
 
-They are found after a restore of the zone. The affected images are *held* (not extended, merged or
-deleted) until an administrator *reclaims* the difference, which applies it.
+They are found after a restore of the zone. The affected images are held (not extended, merged or
+deleted) until an administrator reclaims the difference, which applies it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Parses a datastore's metadata of a backup that is missing from the zone's database.
-
-A backup's *source* is its ID in the datastore, and its *label* the unique name that the zone gave
-it.
-"""
+"""Parses a datastore's metadata of a backup that is missing from the zone's database."""
 
 from __future__ import annotations
 

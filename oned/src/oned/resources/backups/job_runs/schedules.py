@@ -1,7 +1,4 @@
-"""The scheduled actions of backup jobs. One log entry starts a run and marks its action as done.
-
-A *run* queues one backup for each of the job's VMs.
-"""
+"""The scheduled actions of backup jobs. One log entry starts a run and marks its action as done."""
 
 from __future__ import annotations
 

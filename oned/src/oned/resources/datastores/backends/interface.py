@@ -1,8 +1,7 @@
 """The interface that each storage backend implements on the server. It does no I/O.
 
-To *bind* a VM's DISK is to record in it which volume it gets in a system datastore. A *volatile*
-disk has no image. An *orphan* is a volume of no live VM. The defaults suit a backend whose images
-and disks are named volumes outside the VM's directory.
+To *bind* a VM's DISK is to record in it which volume it gets in a system datastore. The defaults
+suit a backend whose images and disks are named volumes outside the VM's directory.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Fences hosts that have failed. ``oned.resources.vms.ha`` then restarts their VMs.
 
-To *fence* a host is to power it off, or to put it on the storage's *blocklist*, so that its VMs can
-safely start elsewhere. Another host of the cluster, the *executor*, does that. A *silent* host is
+To fence a host is to power it off, or to put it on the storage's blocklist, so that its VMs can
+safely start elsewhere. Another host of the cluster, the *executor*, does that. A *silent host* is
 one that does not answer. Begin with ``phases``.
 
 - ``silence`` decides when a silent host may be fenced

@@ -4,8 +4,7 @@ It applies the rules of a real evacuation: those of ``vms.ha.policy``, and then 
 Each VM uses up CPU and memory, and counts for affinity rules. Devices, pinned cores, fixed ports
 and quotas are checked for each VM alone.
 
-To *fence* a host is to power it off, or to put it on the storage's *blocklist*. ``offers`` has the
-hosts and datastores that take VMs.
+``offers`` has the hosts and datastores that take VMs.
 """
 
 from __future__ import annotations

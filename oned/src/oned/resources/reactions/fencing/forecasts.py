@@ -1,4 +1,4 @@
-"""Keeps each host's *forecast*: the *outlook* of each of its running VMs, should the host fail.
+"""Keeps each host's forecast: the outlook of each of its running VMs, should the host fail.
 
 Any change in the zone can outdate all forecasts, so a token bucket limits how many VMs are examined
 again. Nothing is computed while nothing changes. Forecasts ignore the user's rights.

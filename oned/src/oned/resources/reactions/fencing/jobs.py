@@ -1,12 +1,11 @@
 """Manages the orders by which other hosts power a failed host off, or change a storage blocklist.
 
-The failed host's ``Fence`` has one *job* for its power, and one for the blocklist. An *executor* is
-the host that gets a job's *order*. These functions change jobs in place, and orders in the draft.
+The failed host's ``Fence`` has one *fence job* for its power, and one for the blocklist. An
+executor is the host that gets a job's order. These functions change jobs in place, and orders in
+the draft.
 
 An order that is no longer wanted is never just dropped, since it may still arrive. A ``withdraw``
 order replaces it, and the executor's journal rejects it from then on.
-
-A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Implements ``one.host.fenced``, ``one.cluster.ha`` and ``one.vm.ha``, which OpenNebula lacks.
 
-To *fence* a failed host is to power it off or cut it off from storage, so that its VMs can restart
-elsewhere. A cluster can *lose* a host if its other hosts have room for that host's running VMs, and
-nothing else keeps one down that should restart.
+A cluster can *lose* a host if its other hosts have room for that host's running VMs, and nothing
+else keeps one down that should restart.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """The state machine that fences an unresponsive ("silent") host, and returns it to service.
 
-To *fence* a host is to power it off with its *fence agent*, or to put it on the storage's
-*blocklist*. Other hosts carry out these two *jobs*. The state is stored in a ``Fence``, so any
-leader can continue.
+To fence a host is to power it off with its *fence agent*, or to put it on the storage's blocklist.
+Other hosts carry out these two jobs. The state is stored in a ``Fence``, so any leader can
+continue.
 
-An *order* is one action that the leader sends to a host. A fenced host that answers again is
-*returning*: it must destroy its stale guests before it is back in service.
+A fenced host that answers again is *returning*: it must destroy its stale guests before it is back
+in service.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ To fence a host is to power it off or cut it off from storage. Fencing is suspen
 of a cluster fall silent together, because the network is then the likely cause.
 
 A host is *untried* until this leader's first connection to it has succeeded or failed. Its silence
-is *confirmed* once a new connection has failed too.
+is confirmed once a new connection has failed too.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The defaults for VMs in the template of a host, cluster or zone.
-
-The zone's *level* is the version of its stored formats.
-"""
+"""The defaults for VMs in the template of a host, cluster or zone."""
 
 from __future__ import annotations
 

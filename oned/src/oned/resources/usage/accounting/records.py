@@ -1,7 +1,6 @@
 """``one.vmpool.accounting``: the history records of a period, each with the VM of its time.
 
-A *history record* is a period in which a VM had one host, owner and size. A ``Selection`` reads the
-records that match an ownership filter and that the caller may see.
+A ``Selection`` reads the records that match an ownership filter and that the caller may see.
 """
 
 # ruff: noqa: S608  # conditions are built from constants and numbers

@@ -1,7 +1,7 @@
 """Showback: the monthly cost of VMs.
 
 A calculation stores only each month's prices and cut-off time, so it is one small log entry for any
-number of VMs. The *bills* follow from that and the accounting records whenever they are read. A
+number of VMs. The bills follow from that and the accounting records whenever they are read. A
 *month number* counts the months since January of the year 0, in UTC.
 
 A month's *cut-off time* is its end, or the time of the calculation if that was earlier.

@@ -2,9 +2,6 @@
 
 A floating address stays leased until the last VM has lost that NIC, even if the router is deleted.
 Otherwise another tenant could get an address that a guest still answers for.
-
-A *floating* address is leased by the router, and shared by its VMs. A *draft* collects the writes
-of one transaction.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Adopts a VM imported from OpenNebula: adds the attributes that operations rely on.
 
-``vm.spec`` is the VM's TEMPLATE, and *items* are the key-value pairs of an attribute such as DISK.
-An *updated* DISK has the items that a current OpenNebula would write. ``view`` loads an image or a
+``vm.spec`` is the VM's TEMPLATE, and items are the key-value pairs of an attribute such as DISK. An
+*updated* DISK has the items that a current OpenNebula would write. ``view`` loads an image or a
 datastore by its ID.
 """
 

@@ -1,16 +1,13 @@
 """Declares and validates a VM's attributes, for ``allocate``, ``instantiate`` and ``update``.
 
-A *topic* declares the types of a group of related attributes. Each module with a ``TOPIC`` is
-discovered automatically. Names that no topic declares are the user's own, and are kept. A *vector*
-is a compound attribute such as DISK, and its key-value pairs are its *items*. Begin with ``topic``
-and ``core``.
+An *attribute topic* declares the types of a group of related attributes. Each module with a
+``TOPIC`` is discovered automatically. Names that no topic declares are the user's own, and are
+kept. Begin with ``topic`` and ``core``.
 
 Rules that involve several attributes are in ``domain``, ``machine.hardware``, ``storage.disks`` and
 ``network.nics``.
 
-``vm.spec`` is the VM's TEMPLATE, as the server resolved it, and ``vm.template`` is its
-USER_TEMPLATE. The zone's *level* is the version of the stored formats that all of its servers
-support. A *fault* is an invalid value or a misspelt name.
+An *attribute fault* is an invalid value or a misspelt name.
 """
 
 from __future__ import annotations

@@ -2,9 +2,6 @@
 
 Those that a topic declares need level 4. The rest are not supported at any level: a hint is
 kept with a warning, and the others are refused, since the VM would not be the one asked for.
-
-The zone's *level* is the version of the stored formats that all of its servers support. A *topic*
-is a module's declaration of a group of attributes.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Defines a *topic*: the declared types of a group of related VM attributes.
+"""Defines a topic: the declared types of a group of related VM attributes.
 
-A *vector* is a compound attribute, such as DISK. Its *fields* are the types of its items.
+A topic's fields are the types of its vector's items.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ host. An order of the backup's image then moves that copy to the datastore, so t
 ``vms.methods.backup_queue`` starts that operation.
 
 Each full backup is an image of type BACKUP. Incremental backups are added to that image, and form
-its *chain*. Begin with ``rows``, and then read ``images`` and ``transfer``.
+its chain. Begin with ``rows``, and then read ``images`` and ``transfer``.
 
 settings     BACKUP_CONFIG, and the disks that it selects
 rows         a row for each backup that waits or runs

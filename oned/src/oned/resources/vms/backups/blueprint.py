@@ -2,9 +2,6 @@
 
 It leaves out what the server generates, and keeps everything else. The VM may be one that
 OpenNebula has written into a backup.
-
-A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
-pairs.
 """
 
 from __future__ import annotations

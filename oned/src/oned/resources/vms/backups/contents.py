@@ -2,8 +2,6 @@
 
 DISK_IDs are reused, so each disk also gets an *identity*: a string, such as ``image-7``, that tells
 it from other disks that have had its ID.
-
-The zone's *level* is the version of the stored formats that all of its servers support.
 """
 
 from __future__ import annotations

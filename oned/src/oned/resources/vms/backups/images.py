@@ -1,8 +1,6 @@
 """Reserves and releases the image and the quota for a VM's backup.
 
-A full backup gets a new image. An increment is added to an existing one, the VM's *chain*.
-
-A *draft* collects the changes of one transaction.
+A full backup gets a new image. An increment is added to an existing one, the VM's chain.
 """
 
 from __future__ import annotations

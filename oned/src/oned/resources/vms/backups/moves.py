@@ -1,6 +1,6 @@
 """Writes BACKUP_JOB_ID into the VMs that join or leave a backup job, a few in each transaction.
 
-Such an update is a *move*. The moves of one transaction are a *batch*, whose size is limited
+Such an update is a *backup move*. The moves of one transaction are a *batch*, whose size is limited
 because it becomes one Raft log entry. Further moves are queued in the table ``MOVES``. After a VM
 has left a job, its next backup is a full one.
 """

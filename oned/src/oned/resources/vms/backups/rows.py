@@ -2,8 +2,6 @@
 
 A backup job lists its VMs by status: outdated, backing up, updated or failed. These lists change
 together with the rows.
-
-The zone's *level* is the version of the stored formats that all of its servers support.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Applies a VM's BACKUP_CONFIG, and selects the disks to back up.
 
-A *chain* is a full backup with its increments. Ending it makes the next backup a full one. The
-zone's *level* is the version of the stored formats that all of its servers support.
+Ending a chain makes the next backup a full one.
 """
 
 from __future__ import annotations

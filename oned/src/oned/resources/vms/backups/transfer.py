@@ -1,10 +1,10 @@
 """Moves a backup from its staging directory on a host to the repository, and applies KEEP_LAST.
 
-This is the second part of a backup. It runs as *orders*, stored requests to a host, that belong to
-the backup's image and not to the VM. A *chain* is a full backup with its increments.
+This is the second part of a backup. It runs as orders, stored requests to a host, that belong to
+the backup's image and not to the VM.
 
-KEEP_LAST is the number of backups to retain. The VM's *operation* is the task that keeps the VM in
-a BACKUP state.
+KEEP_LAST is the number of backups to retain. The VM's operation is the task that keeps the VM in a
+BACKUP state.
 """
 
 from __future__ import annotations

@@ -2,9 +2,9 @@
 
 A guest reads its keys from SSH_PUBLIC_KEY and EC2_PUBLIC_KEY in its CONTEXT.
 
-A key is *foreign* if it is not in the account of the VM's or template's owner. ``KeyLines`` maps
-each key's fingerprint to its line, so that comments and options do not affect comparisons. A line
-that is not a valid key maps to itself.
+A key is foreign if it is not in the account of the VM's or template's owner. ``KeyLines`` maps each
+key's fingerprint to its line, so that comments and options do not affect comparisons. A line that
+is not a valid key maps to itself.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Changes the machine settings and the context of an existing VM, for ``updateconf``.
-
-A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
-pairs.
-"""
+"""Changes the machine settings and the context of an existing VM, for ``updateconf``."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""Resolves a user's template into a VM's TEMPLATE, and takes its images and leases.
-
-``vm.spec`` is the VM's TEMPLATE, as the server resolved it, and ``vm.template`` is its
-USER_TEMPLATE. The zone's *level* is the version of the stored formats that all of its servers
-support.
-"""
+"""Resolves a user's template into a VM's TEMPLATE, and takes its images and leases."""
 
 from __future__ import annotations
 

@@ -5,8 +5,7 @@ servers of level 3 rely on. Clients compare what they sent with what they get, s
 spellings are recorded in one item of OS and put back when the VM is shown. Numbers and sizes are
 always shown in canonical form, because clients calculate with them.
 
-``vm.spec`` is that TEMPLATE. A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and
-its *items* are its key-value pairs.
+``vm.spec`` is that TEMPLATE.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Builds the XML of a VM's libvirt domain. Begin with ``build_xml`` here, and then ``builder``.
 
-A *topic* is a module for one part of the XML, such as ``cpu``. Topics are discovered automatically,
-and have any of these functions:
+A *domain topic* is a module for one part of the XML, such as ``cpu``. Topics are discovered
+automatically, and have any of these functions:
 
 ``check(call, vm)``   refuses a resolved VM that libvirt would refuse on every host
 ``build(domain)``     adds the topic's elements, in no particular order among topics

@@ -1,4 +1,4 @@
-"""Holds the XML of a libvirt domain while the modules of this package, its *topics*, build it."""
+"""Holds the XML of a libvirt domain while the modules of this package, its topics, build it."""
 
 from __future__ import annotations
 

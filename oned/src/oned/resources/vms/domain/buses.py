@@ -1,7 +1,4 @@
-"""Adds drives, NICs and their controllers to a libvirt domain's XML.
-
-A *layout* maps device names, such as ``disk0``, to their bus addresses.
-"""
+"""Adds drives, NICs and their controllers to a libvirt domain's XML."""
 
 from __future__ import annotations
 

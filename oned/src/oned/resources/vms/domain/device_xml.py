@@ -1,8 +1,4 @@
-"""libvirt's XML for one disk, NIC or controller. Boot, attach and detach all use it.
-
-A *layout* maps device names, such as ``disk0``, to their bus addresses. A *legacy* VM is one that
-release 0.2 created.
-"""
+"""libvirt's XML for one disk, NIC or controller. Boot, attach and detach all use it."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Monitors and accesses *guests*, the systems that run in VMs.
+"""Monitors and accesses guests, the systems that run in VMs.
 
-A *report* is a host's periodic account of its libvirt domains. Begin with ``monitoring``.
+Begin with ``monitoring``.
 
 monitoring      compares the states of VMs with their host's report
 halts           shows paused, sleeping and crashed domains in the VM's ERROR

@@ -1,6 +1,6 @@
 """Shows paused, sleeping and crashed domains in ERROR and in the log. The VM stays RUNNING.
 
-Such a domain is *halted*. A *report* is a host's periodic list of its libvirt domains.
+Such a domain is halted.
 """
 
 from __future__ import annotations

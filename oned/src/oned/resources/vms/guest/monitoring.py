@@ -1,8 +1,7 @@
 """Compares the states of VMs with their host's report, which is None for an unreachable host.
 
-A *report* is the host's periodic list of its libvirt domains. A host is *lost* if it is unreachable
-or cannot list them. An *inspection* asks the host about one VM, and its result corrects the VM's
-state.
+A host is lost if it is unreachable or cannot list its domains. An *inspection* asks the host about
+one VM, and its result corrects the VM's state.
 """
 
 from __future__ import annotations

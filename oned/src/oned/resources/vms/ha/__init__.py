@@ -1,7 +1,6 @@
 """Restarts the VMs of hosts that have failed. ``reactions.fencing`` fences those hosts first.
 
-To *fence* a host is to power it off or cut it off from storage, so that its VMs can safely start
-elsewhere. Begin with ``policy``, and then read ``evacuation``.
+Begin with ``policy``, and then read ``evacuation``.
 
 policy      which VMs restart, and which way of fencing their host is enough for them
 evacuation  takes VMs off a fenced host

@@ -1,8 +1,6 @@
 """Moves VMs off a fenced host, one that was powered off or cut off from storage.
 
-Each decision checks the fence again, since the host may be back. A *placement* is a VM's
-reservation on a host, and its *home* is the current one. A *retired* one only waits for its host to
-clean up.
+Each decision checks the fence again, since the host may be back.
 """
 
 from __future__ import annotations

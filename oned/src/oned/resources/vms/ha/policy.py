@@ -1,7 +1,6 @@
 """Decides which VMs start on another host after their own has failed and been fenced.
 
-A VM's HA_POLICY overrides its cluster's, which overrides the zone's. A host is fenced by powering
-it off, or by a *blocklist* that cuts it off from storage.
+A VM's HA_POLICY overrides its cluster's, which overrides the zone's.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Cleans up a fenced host that answers again, before it gets any other work.
 
-A host is *fenced* by powering it off, or by a *blocklist* that cuts it off from storage. It may
-still have *stale* libvirt domains of VMs that have since moved.
+The host may still have stale libvirt domains of VMs that have since moved.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Marks the start and the end of each operation in a VM's log, in a form that programs can read.
 
-An *event* is an EVENT element inside a log entry. An operation's row is deleted when it ends, so
-only its events show afterwards whether it succeeded.
+An operation's row is deleted when it ends, so only its events show afterwards whether it succeeded.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Builds and stores the accounting row of each *history record*, one stay of a VM on a host.
+"""Builds and stores the accounting row of each history record, one stay of a VM on a host.
 
 The row has the VM's owner and size during that stay. It never changes once the record has ended.
 """

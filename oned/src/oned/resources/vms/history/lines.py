@@ -1,4 +1,4 @@
-"""Reads a VM's log as parsed lines, with the *events* that mark the stages of its operations."""
+"""Reads a VM's log as parsed lines, with the events that mark the stages of its operations."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Shows temporary problems as *notices*, which are appended to a VM's ERROR attribute.
+"""Shows temporary problems as notices, which are appended to a VM's ERROR attribute.
 
-Each kind of notice contains a fixed text, its *marker*, by which it is found and removed.
+Each kind of notice contains a fixed text, its *notice marker*, by which it is found and removed.
 """
 
 from __future__ import annotations

@@ -1,13 +1,13 @@
 """Runs the operations that ``oned.resources.vms.operations`` declares.
 
-An *operation*, such as a poweroff or a migration, is a sequence of *steps*. Each step stores an
-*order* for a host, whose *work* says what to do, and the order's result chooses the next step. A VM
-has at most one *open* operation, which waits for one order or, after a failure, is *parked* until
-an administrator recovers it.
+An operation, such as a poweroff or a migration, is a sequence of *operation steps*. Each step
+stores an order for a host, whose *work* says what to do, and the order's result chooses the next
+step. A VM has at most one open operation, which waits for one order or, after a failure, is
+*parked* until an administrator recovers it.
 
-A VM has a *placement*, a row that reserves capacity, on each host that may have its domain or
-files. Its current one is its *home*. State, operation, placements, orders, quotas and log always
-change in one transaction.
+A VM has a placement, a row that reserves capacity, on each host that may have its domain or files.
+Its current one is its *home*. State, operation, placements, orders, quotas and log always change in
+one transaction.
 
 Begin with ``declaration``, and then read ``engine``.
 

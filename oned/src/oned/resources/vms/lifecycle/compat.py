@@ -1,7 +1,7 @@
 """Reads and writes VMs in the format of release 0.2 (zone level 3).
 
-That format has no rows for a VM's *placement* (its reservation on a host) or its operation in
-progress. Both are derived from the VM and its one *order*, the pending request to its host.
+That format has no rows for a VM's placement (its reservation on a host) or its operation in
+progress. Both are derived from the VM and its one order, the pending request to its host.
 """
 
 from __future__ import annotations

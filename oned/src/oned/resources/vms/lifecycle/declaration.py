@@ -1,9 +1,9 @@
 """The base class and decorator with which VM operations, such as a poweroff, are declared.
 
-Each *step* of an operation sends one *order* to a host. The step's handler gets the result, and
-returns a ``Next``: another step, or an outcome such as ``COMMIT``. An operation is *open* until it
-commits or aborts. A *hidden* one does not show in the VM's state, and does not block others.
-``Run`` gives access to the VM, and ``engine`` calls the methods of ``Operation``.
+Each step of an operation sends one order to a host. The step's handler gets the result, and returns
+a ``Next``: another step, or an outcome such as ``COMMIT``. A hidden operation does not show in the
+VM's state, and does not block others. ``Run`` gives access to the VM, and ``engine`` calls the
+methods of ``Operation``.
 """
 
 from __future__ import annotations

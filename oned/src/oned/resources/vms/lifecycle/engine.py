@@ -1,13 +1,12 @@
 """Starts VM operations, continues them with the results from hosts, and recovers them.
 
-Each *step* of an operation stores an *order* for a host. A VM has at most one *open* (unfinished)
-operation; a *hidden* one does not block others. A *retirement* is the background clean-up of a host
+Each step of an operation stores an order for a host. A VM has at most one open (unfinished)
+operation; a hidden one does not block others. A *retirement* is the background clean-up of a host
 that the VM has left. A ``Run`` holds all of this for one VM, and a ``Draft`` collects the changes
 of one transaction.
 
-A *fenced* host has been powered off or cut off from its storage. An *interposed* order, such as the
-takeover of a VM from such a host, must finish before the current step is ordered again. An
-*inspection* asks a host whether the guest runs.
+An *interposed* order, such as the takeover of a VM from a fenced host, must finish before the
+current step is ordered again.
 """
 
 from __future__ import annotations

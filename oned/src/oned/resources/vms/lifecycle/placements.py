@@ -1,8 +1,4 @@
-"""Placements: the rows that reserve a VM's resources on each host that may have it.
-
-The VM's current placement is its *home*. To *book* is to reserve, and a *booking* lists the CPUs,
-NUMA memory and PCI devices that are dedicated to the VM.
-"""
+"""Placements: the rows that reserve a VM's resources on each host that may have it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Collects the *events* that tell clients when an operation starts, and how it ends.
+"""Collects the events that tell clients when an operation starts, and how it ends.
 
 The ``note`` functions add to ``run.events``, which ``engine.transition`` writes to the VM's log.
 """

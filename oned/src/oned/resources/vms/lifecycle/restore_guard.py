@@ -1,9 +1,9 @@
 """Refuses operations on a VM whose data may be outdated after a restore of the zone.
 
-A restored zone compares its database with its *sources*: hosts and shared datastores. A VM's
-*standing* is the result so far. It is *confirmed* if it matches, *differs* if it has changed since
-the restored point, and is undecided while a source that may have it has not answered. ``kind`` is
-the name of an operation.
+A restored zone compares its database with its sources: hosts and shared datastores. A VM's standing
+is the result so far. It is confirmed if it matches, differs if it has changed since the restored
+point, and is undecided while a source that may have it has not answered. ``kind`` is the name of an
+operation.
 """
 
 from __future__ import annotations

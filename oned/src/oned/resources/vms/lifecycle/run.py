@@ -1,9 +1,6 @@
 """Holds a VM with its open operation, placements and orders, during one transaction.
 
-An *order* asks a host to do some *work*. A *placement* reserves (*books*) the VM's capacity and
-console port on a host, and is identified by its *epoch*. Its role is *home* for the current host,
-*target* or *source* during a migration, or *retired* while a former host cleans up. A *stored*
-placement only holds the files of a stopped or undeployed VM.
+A *stored placement* only holds the files of a stopped or undeployed VM.
 """
 
 from __future__ import annotations

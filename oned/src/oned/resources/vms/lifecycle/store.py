@@ -1,7 +1,6 @@
 """Loads and saves a ``Run``: the rows of a VM's operation, placements and orders.
 
-A *placement* reserves the VM's resources on a host, and an *order* is a pending request to a host.
-The zone's *level* decides which stored format is written.
+The zone's level decides which stored format is written.
 """
 
 from __future__ import annotations

@@ -1,12 +1,10 @@
-"""Moves a VM off a *fenced* host (powered off or cut off), so that its operation can continue.
+"""Moves a VM off a fenced host (powered off or cut off), so that its operation can continue.
 
 To the operation this looks like a host that has lost power and its journal: its current step is
 ordered again, and finds the volumes as the fenced host left them.
 
-A *placement* reserves the VM's resources on a host, and a *retired* one only awaits clean-up. A
-*leftover* stores that clean-up for a fenced host, without reserving anything.
-
-An *order* is a stored request for a host to do some *work*. Each step of an operation has one.
+A *leftover* stores the clean-up of a retired placement on a fenced host, without reserving
+anything.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Builds *work*: the part of an order that tells a host's agent what to do with a VM.
+"""Builds work: the part of an order that tells a host's agent what to do with a VM.
 
 It is built for the host and datastore in the VM's current history record.
 """

@@ -1,7 +1,7 @@
 """Resolves the CPU model and flags with which a VM boots on a host.
 
-A *flag* is a CPU feature to require, or with a minus to remove. A *legacy* VM is one that release
-0.2 created. It keeps the CPU model of that release.
+A *flag* is a CPU feature to require, or with a minus to remove. A legacy VM keeps the CPU model of
+release 0.2.
 """
 
 from __future__ import annotations

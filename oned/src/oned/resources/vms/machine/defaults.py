@@ -1,7 +1,6 @@
 """Looks up defaults for the attributes that a VM omits: in its host, its cluster, then the zone.
 
-A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
-pairs. Below zone level 4, which means that an older server is still present, only the defaults for
+Below zone level 4, which means that an older server is still present, only the defaults for
 CPU_MODEL apply.
 """
 

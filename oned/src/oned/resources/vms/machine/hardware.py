@@ -1,13 +1,10 @@
 """Resolves and reads a VM's capacity, firmware and devices, other than disks and NICs.
 
-A *section* is a vector attribute that occurs at most once, such as OS. *Pinned defaults* are the
-defaults of host, cluster and zone that were copied into the VM at its first deployment.
+*Pinned defaults* are the defaults of host, cluster and zone that were copied into the VM at its
+first deployment.
 
 ``domain`` relies on these checks and on the types in ``attributes``: settings that libvirt would
 refuse on every host are refused at creation.
-
-``vm.spec`` is the VM's TEMPLATE, as the server resolved it, and ``vm.template`` is its
-USER_TEMPLATE.
 """
 
 from __future__ import annotations

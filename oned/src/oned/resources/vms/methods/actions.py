@@ -1,8 +1,4 @@
-"""Handlers of the API methods that create and change VMs.
-
-An *operation*, such as a poweroff, changes a VM in *steps*, each of which is one request to a host.
-It is *open* until it has finished.
-"""
+"""Handlers of the API methods that create and change VMs."""
 
 from __future__ import annotations
 

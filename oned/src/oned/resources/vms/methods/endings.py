@@ -1,7 +1,7 @@
-"""Finds how a *task* on a VM ended: an operation, with any wait in a queue before or after it.
+"""Finds how a task on a VM ended: an operation, with any wait in a queue before or after it.
 
-Only the *events* in the VM's log count, so older errors, later operations and failovers do not
-change an ending. If the log no longer has the end, the status is "unknown".
+Only the events in the VM's log count, so older errors, later operations and failovers do not change
+an ending. If the log no longer has the end, the status is "unknown".
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """``one.vm.outcome``, which tells a client what became of a call that it made on a VM.
 
-The client reads the log's *position* before its call. Its operation is the first that the same
-user started with that method after this position. The answer comes from the *events* in the
-replicated log, so older errors, later operations and failovers do not change it.
+The client reads the log's position before its call. Its operation is the first that the same user
+started with that method after this position. The answer comes from the events in the replicated
+log, so older errors, later operations and failovers do not change it.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""Shows a VM's open operation and *orders*, its requests to hosts, with their last known
-progress.
-
-An *operation* is a change in several steps, such as a migration. It is *open* until it has
-finished. A *placement* is the row that reserves ("books") capacity for a VM on a host.
-"""
+"""Shows a VM's open operation and orders, its requests to hosts, with their last known progress."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Handlers of the API methods that read one VM, lists of VMs, and a VM's log.
-
-A VM's *body* is its stored XML. Its *short form* is the excerpt that ``one.vmpool.info`` lists.
-"""
+"""Handlers of the API methods that read one VM, lists of VMs, and a VM's log."""
 
 from __future__ import annotations
 

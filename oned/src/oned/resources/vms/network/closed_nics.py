@@ -1,6 +1,6 @@
 """Shows in a VM's ERROR that a host blocks its NICs, because their firewall rules do not fit.
 
-Such NICs are *closed*. A ``Ports`` row has the filters of one VM on one host, and their status.
+Such NICs are closed. A ``Ports`` row has the filters of one VM on one host, and their status.
 """
 
 from __future__ import annotations

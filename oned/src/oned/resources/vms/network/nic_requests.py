@@ -1,8 +1,4 @@
-"""Turns a VM's NIC back into the vector that asks for the same one in a template.
-
-A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
-pairs.
-"""
+"""Turns a VM's NIC back into the vector that asks for the same one in a template."""
 
 from __future__ import annotations
 

@@ -1,9 +1,6 @@
 """Resolves a VM's NICs: leases an address for each, and adds the settings of its network.
 
 An *automatic* NIC has NETWORK_MODE = auto, and is *unconnected* until a network is chosen for it.
-
-An *alias* (NIC_ALIAS) is a further address of a NIC. ``vm.spec`` is the VM's TEMPLATE, as the
-server resolved it, and ``vm.template`` is its USER_TEMPLATE.
 """
 
 from __future__ import annotations

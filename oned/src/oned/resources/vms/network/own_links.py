@@ -1,6 +1,6 @@
 """Finds the link settings, such as VLAN_ID and MTU, in which a NIC overrides its network.
 
-Only NICs that were imported from OpenNebula have such *own* values. As in OpenNebula, an update of
+Only NICs that were imported from OpenNebula have such own values. As in OpenNebula, an update of
 the network changes only the values that a NIC lacks, or that equal the network's former ones.
 """
 

@@ -1,7 +1,4 @@
-"""Updates a virtual router's ports and members when its VMs and their NICs come and go.
-
-A *port* is the row that records a router's NIC in one of its VMs.
-"""
+"""Updates a virtual router's ports and members when its VMs and their NICs come and go."""
 
 from __future__ import annotations
 

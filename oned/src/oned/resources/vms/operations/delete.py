@@ -1,10 +1,4 @@
-"""``recover --delete`` and ``--delete-db``, which interrupt any operation.
-
-A *placement* is the row that reserves ("books") capacity for a VM on a host.
-
-An operation's ``begin`` returns its first *step*, a request to a host, or *commits*: it returns
-``COMMIT``, which ends the operation successfully.
-"""
+"""``recover --delete`` and ``--delete-db``, which interrupt any operation."""
 
 from __future__ import annotations
 

@@ -1,10 +1,4 @@
-"""``poweroff-hard`` and ``undeploy-hard`` of a VM whose guest is saved in a *checkpoint*, a file.
-
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-or *aborts* (rolls back).
-"""
+"""``poweroff-hard`` and ``undeploy-hard`` of a VM whose guest is saved in a checkpoint, a file."""
 
 from __future__ import annotations
 

@@ -1,10 +1,4 @@
-"""Detaches a disk from a VM, for ``one.vm.detach``.
-
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-"""
+"""Detaches a disk from a VM, for ``one.vm.detach``."""
 
 from __future__ import annotations
 

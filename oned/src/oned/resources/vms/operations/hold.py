@@ -1,8 +1,4 @@
-"""The actions ``hold`` and ``release``, which keep a VM from the scheduler and hand it back.
-
-An operation's ``begin`` returns its first *step*, a request to a host, or *commits*: it returns
-``COMMIT``, which ends the operation successfully.
-"""
+"""The actions ``hold`` and ``release``, which keep a VM from the scheduler and hand it back."""
 
 from __future__ import annotations
 

@@ -1,15 +1,6 @@
 """Migrates a running guest.
 
-The *handover* is the moment at which the VM passes to the target host. Only the source host's
-record of it says where the VM is.
-
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-
-To *give up* the migration is to leave the VM on its source, and clean up the target. A *fenced*
-host has been forced off.
+Only the source host's record of the handover says where the VM is.
 """
 
 from __future__ import annotations

@@ -1,14 +1,6 @@
 """Cold migration: the guest does not run while its files move.
 
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-
-A *checkpoint* is a file with the guest's memory. To *give up* the migration is to leave the VM on
-its source, and clean up the target. A *fenced* host has been forced off.
-
-The target *loads* a stopped guest, paused, before the *handover* makes it the VM's host. Until then
+The target *loads* a stopped guest, paused, before the handover makes it the VM's host. Until then
 the guest has written nothing, so any failure gives up. Afterwards the VM never returns. For a
 suspended VM, loading only adapts the checkpoint to the target.
 """

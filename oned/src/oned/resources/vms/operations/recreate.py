@@ -1,8 +1,4 @@
-"""``recover --recreate``, which interrupts any operation.
-
-An operation's ``begin`` returns its first *step*, a request to a host, or *commits*: it returns
-``COMMIT``, which ends the operation successfully.
-"""
+"""``recover --recreate``, which interrupts any operation."""
 
 from __future__ import annotations
 

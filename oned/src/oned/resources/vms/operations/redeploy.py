@@ -1,12 +1,7 @@
 """``resume`` and ``deploy`` of a VM that was stopped or undeployed.
 
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-
-Such a VM's files are *stored* on a storage host or in a shared directory. A stopped VM also has a
-*checkpoint*, a file with its guest's memory.
+Such a VM's files are stored on a storage host or in a shared directory. A stopped VM also has a
+checkpoint, a file with its guest's memory.
 """
 
 from __future__ import annotations

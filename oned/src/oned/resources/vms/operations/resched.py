@@ -1,8 +1,4 @@
-"""Sets and clears RESCHED. ``oned.resources.vms.scheduler.rescheduling`` acts on it.
-
-An operation's ``begin`` returns its first *step*, a request to a host, or *commits*: it returns
-``COMMIT``, which ends the operation successfully.
-"""
+"""Sets and clears RESCHED. ``oned.resources.vms.scheduler.rescheduling`` acts on it."""
 
 from __future__ import annotations
 

@@ -1,12 +1,4 @@
-"""The operations that the zone begins for the VMs of a host that was fenced or has rebooted.
-
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-
-A *fenced* host has been powered off or cut off from storage.
-"""
+"""The operations that the zone begins for the VMs of a host that was fenced or has rebooted."""
 
 from __future__ import annotations
 

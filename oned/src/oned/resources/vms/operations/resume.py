@@ -1,10 +1,4 @@
-"""``resume``, for a VM that is powered off, unknown or halted.
-
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-"""
+"""``resume``, for a VM that is powered off, unknown or halted."""
 
 from __future__ import annotations
 

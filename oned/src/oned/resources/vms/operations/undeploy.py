@@ -1,12 +1,7 @@
 """``stop``, ``undeploy`` and ``undeploy-hard``, which free a VM's host and keep its files.
 
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-
 The files then form the *stored copy*, on a storage host or in a shared directory. ``stop`` adds a
-*checkpoint*, a file with the guest's memory.
+checkpoint, a file with the guest's memory.
 """
 
 from __future__ import annotations

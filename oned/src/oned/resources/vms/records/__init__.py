@@ -1,4 +1,4 @@
-"""*VM records*: encrypted copies of a VM's rows, which hosts keep beside its disks.
+"""VM records: encrypted copies of a VM's rows, which hosts keep beside its disks.
 
 A zone that was restored from an older backup can rebuild its VMs from them. Begin with ``model``.
 

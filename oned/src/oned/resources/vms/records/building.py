@@ -1,9 +1,8 @@
-"""Builds a VM's *record*: a copy of its database rows, which hosts keep beside its disks.
+"""Builds a VM's record: a copy of its database rows, which hosts keep beside its disks.
 
 A record is stamped with the Raft log index at which it was built. It has a ``Reference``, with ID,
 name and owner, for each object that the VM uses. A ``Key`` names such an object by its root XML
-element and its ID. A *placement* is the row that reserves capacity for a VM on a host. The database
-may have the format of any release.
+element and its ID. The database may have the format of any release.
 """
 
 from __future__ import annotations

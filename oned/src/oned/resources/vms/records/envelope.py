@@ -1,4 +1,4 @@
-"""Encrypts (*seals*) and decrypts *VM records*, the copies of a VM's rows that hosts keep.
+"""Encrypts (seals) and decrypts VM records, the copies of a VM's rows that hosts keep.
 
 A sealed record is compressed JSON under AES-SIV, with a key derived from ``one_key``, the zone's
 secret. AES-SIV needs no nonce, so sealing is deterministic. The header is authenticated too.

@@ -1,7 +1,6 @@
-"""Defines a VM's *record*: a copy of its database rows, which hosts keep beside its disks.
+"""Defines a VM's record: a copy of its database rows, which hosts keep beside its disks.
 
-A *placement* is the row that says on which host, or in which storage, the VM is. Hosts keep records
-across upgrades, so add only fields with defaults.
+Hosts keep records across upgrades, so add only fields with defaults.
 """
 
 from __future__ import annotations

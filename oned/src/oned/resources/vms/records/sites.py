@@ -1,7 +1,6 @@
-"""Decides the *site*, a host and directory, that keeps a VM's *record*: a copy of its rows.
+"""Decides the *site*, a host and directory, that keeps a VM's record: a copy of its rows.
 
-Some *orders*, the requests to a host, carry the record there. A *detached* record has a directory
-of its own, because its VM has none.
+Some orders, the requests to a host, carry the record there.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 An *offer* is a host or system datastore that accepts VMs. *Screening* evaluates a VM's requirement
 and rank expressions against the offers. Long computations are generators that yield after each
-*slice* of a few milliseconds, so that the server stays responsive. A cluster's *plan* is a list of
-live migrations that balance or pack its hosts.
+slice of a few milliseconds, so that the server stays responsive. A *cluster plan* is a list of live
+migrations that balance or pack the cluster's hosts.
 
 Begin with ``scheduling``, and then read ``choice``. The loops that call them are in
 ``oned.controller``.

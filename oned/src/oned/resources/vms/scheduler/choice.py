@@ -1,7 +1,7 @@
 """Chooses a host and a system datastore for a VM, or says why there is none.
 
-A ``Request`` describes the VM's needs, and an *offer* a candidate host or datastore. A
-``Placement`` is the chosen host, datastore and networks. Nothing is reserved here.
+A ``Request`` describes the VM's needs, and an offer a candidate host or datastore. Nothing is
+reserved here.
 """
 
 from __future__ import annotations

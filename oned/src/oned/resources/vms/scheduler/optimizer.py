@@ -3,7 +3,7 @@
 A VM moves at most once, and no move relies on room that another one frees. So the moves may run in
 any order, and any of them may fail. They are only planned here, in ``Optimizer.moves``.
 
-A ``Bin`` is a host. A ``Sliced`` function is a generator that yields to let other work run.
+A ``Bin`` is a host.
 """
 
 from __future__ import annotations

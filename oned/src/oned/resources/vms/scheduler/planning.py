@@ -1,6 +1,6 @@
-"""Computes a cluster's *plan*, a list of live migrations, and rechecks each before it starts.
+"""Computes a cluster's plan, a list of live migrations, and rechecks each before it starts.
 
-Nothing is stored here. A ``Sliced`` function is a generator that yields to let other work run.
+Nothing is stored here.
 """
 
 from __future__ import annotations

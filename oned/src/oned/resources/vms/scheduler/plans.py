@@ -1,6 +1,6 @@
-"""Requests, stores and applies *plans*, which balance or pack the hosts of a cluster.
+"""Requests, stores and applies plans, which balance or pack the hosts of a cluster.
 
-A cluster has at most one plan, whose *actions* are live migrations. A plan goes from REQUESTED
+A cluster has at most one plan, whose *plan actions* are live migrations. A plan goes from REQUESTED
 through READY and APPLYING to DONE or ERROR. An action changes its state in the log entry that
 begins its migration, so a new leader neither skips nor repeats it.
 """

@@ -1,7 +1,7 @@
 """Finds other hosts for the VMs with RESCHED, a few at a time on each host.
 
 ``offers`` has the available hosts, and ``screening`` the results of the VM's SCHED_* expressions
-for them. A *fenced* host has been powered off or cut off after a failure.
+for them.
 """
 
 from __future__ import annotations

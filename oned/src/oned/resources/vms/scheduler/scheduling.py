@@ -4,7 +4,7 @@ A ``Batch`` plans with the hosts as the leader has them in memory. ``carry_out``
 chosen hosts and checks them again, so it does not wait for changes to the others.
 A ``Screening`` has the result of evaluating a VM's requirement and rank expressions.
 
-A ``Placement`` is the chosen host, datastore and networks. A CLONING VM waits for its images.
+A CLONING VM waits for its images.
 """
 
 from __future__ import annotations

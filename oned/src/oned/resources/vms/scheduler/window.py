@@ -1,6 +1,6 @@
 """Delays the scheduling of new VMs by SCHED_MAX_WND_TIME, so that a script can deploy them first.
 
-The *window* opens with the first VM that it holds back. It releases all of them when its time is
+The window opens with the first VM that it holds back. It releases all of them when its time is
 over, or when it holds SCHED_MAX_WND_LENGTH VMs.
 """
 

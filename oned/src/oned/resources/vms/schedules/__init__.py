@@ -1,4 +1,4 @@
-"""Scheduled actions: API calls that run on a VM at a set time, once or as a repeated *series*.
+"""Scheduled actions: API calls that run on a VM at a set time, once or as a repeated series.
 
 ``vms.methods.due_actions`` runs them. Begin with ``model``.
 

@@ -1,8 +1,4 @@
-"""Adds, changes and deletes the scheduled actions of a VM in a draft.
-
-A *draft* collects the changes of one transaction. A *vector* is a compound attribute, such as
-``DISK = [ ... ]``, and its *items* are its key-value pairs.
-"""
+"""Adds, changes and deletes the scheduled actions of a VM in a draft."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Validates a SCHED_ACTION vector, and translates it into an API call.
-
-A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
-pairs.
-"""
+"""Validates a SCHED_ACTION vector, and translates it into an API call."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Chooses the time for scheduled actions after the clocks have jumped and the date is uncertain.
 
-The *zone's time* is ``call.now``. It stays behind the servers' clocks until their jump is accepted.
+The zone's time, ``call.now``, stays behind the servers' clocks until their jump is accepted.
 """
 
 from __future__ import annotations

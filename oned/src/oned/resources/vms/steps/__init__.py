@@ -1,6 +1,6 @@
 """Code that several VM operations share. ``vms.operations`` explains how an operation runs.
 
-A *placement* is a VM's reservation on a host. Begin with ``power``.
+Begin with ``power``.
 
 power      interprets the results of boots and shutdowns
 teardown   removes a VM from its hosts

@@ -1,8 +1,7 @@
 """Starts a guest paused on a new host, while its former place is still the valid one.
 
-Such a *loaded* guest has written nothing and keeps its *checkpoint*, the file with its memory. So
-if loading fails, the VM can stay where it was. A *placement* is a VM's reservation on a host, and
-shared storage obeys only the one with the highest *epoch*.
+Such a *loaded* guest has written nothing and keeps its checkpoint, the file with its memory. So if
+loading fails, the VM can stay where it was.
 """
 
 from __future__ import annotations

@@ -1,11 +1,7 @@
-"""Manages the *stored placement*, the row that locates a stopped or undeployed VM's files.
+"""Manages the stored placement, the row that locates a stopped or undeployed VM's files.
 
-Like a placement on a host, it has a role: *home* if it is the current one, and *target* or *source*
-while the files move. The *keeper* is the datastore that gets the files of a VM on local storage.
-
-A *placement* is the row that reserves ("books") capacity for a VM on a host. Its *epoch* is its
-unique, increasing number. A *checkpoint* is a file with the guest's memory, and *work* is a request
-to a host's agent.
+Like a placement on a host, it has a role: home if it is the current one, and target or source while
+the files move. The *keeper* is the datastore that gets the files of a VM on local storage.
 """
 
 from __future__ import annotations

@@ -1,15 +1,4 @@
-"""Takes a VM off its hosts. No volume is deleted before every host has stopped the VM's domain.
-
-A *placement* is a VM's reservation on a host. Its *home* is the current one, and a *retired* one is
-cleaned up in the background.
-
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-
-A *fenced* host has been powered off or cut off from storage.
-"""
+"""Takes a VM off its hosts. No volume is deleted before every host has stopped the VM's domain."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """A VM's disks, their volumes in a system datastore, and its other files.
 
-A *disk* is a DISK attribute, and its *volume* is the file or block device with its data. A
-*volatile* disk has no image. Begin with ``disks``, and then read ``volumes``.
+A disk is a DISK attribute, and its *volume* is the file or block device with its data. Begin with
+``disks``, and then read ``volumes``.
 
 disks             completes DISK attributes, and acquires their images
 volumes           how each disk is created in a system datastore, and the space that it takes

@@ -1,7 +1,4 @@
-"""Decides whether storage can *fence* a VM's host, that is, stop all its writes to the VM's disks.
-
-A storage cluster, such as Ceph, does that by putting the host on its *blocklist*.
-"""
+"""Decides whether storage can fence a VM's host, that is, stop all its writes to the VM's disks."""
 
 from __future__ import annotations
 

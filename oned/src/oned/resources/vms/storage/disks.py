@@ -1,7 +1,6 @@
-"""Completes (*resolves*) a VM's DISK attributes, and acquires their images.
+"""Completes (resolves) a VM's DISK attributes, and acquires their images.
 
-A *volatile* disk has no image. A disk's *target* is its device name in the guest, such as vda. The
-*context CD* is the CD-ROM with the VM's CONTEXT.
+A *disk target* is the disk's device name in the guest, such as vda.
 """
 
 from __future__ import annotations

@@ -2,9 +2,6 @@
 
 The VM holds these images until it ends, so any host can fetch them again. Each has a FILE_IMAGE
 vector in the VM's TEMPLATE, which users cannot write.
-
-A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
-pairs.
 """
 
 from __future__ import annotations

@@ -1,10 +1,4 @@
-"""Decides how a VM's disks are stored, how much space they take, and how hosts find them.
-
-A *volume* is the file or block device with a disk's data. To *bind* a DISK is to record in it how
-its volume is created in a system datastore, such as by a copy or a link.
-
-A *volatile* disk has no image. A *backend* is the kind of storage that a TM_MAD names.
-"""
+"""Decides how a VM's disks are stored, how much space they take, and how hosts find them."""
 
 from __future__ import annotations
 

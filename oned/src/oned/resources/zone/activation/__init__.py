@@ -1,7 +1,7 @@
 """Activates a zone that was imported from OpenNebula. ``oned.model.activation`` has its phases.
 
-An imported zone sends nothing to its hosts until it is activated. First a read-only *survey* checks
-the hosts and the old *front-ends*, the machines that ran OpenNebula. Then each image and VM is
+An imported zone sends nothing to its hosts until it is activated. First a read-only *import survey*
+checks the hosts and the old front-ends, the machines that ran OpenNebula. Then each image and VM is
 *adopted*: a host takes over the files and the guest that OpenNebula has left. Begin with
 ``methods``.
 

@@ -1,7 +1,4 @@
-"""Starts the adoption of imported images and VMs in batches, and then activates the zone.
-
-To *adopt* an object is to have a host take over the files or guest that OpenNebula has left.
-"""
+"""Starts the adoption of imported images and VMs in batches, and then activates the zone."""
 
 from __future__ import annotations
 

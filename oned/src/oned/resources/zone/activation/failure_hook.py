@@ -1,6 +1,6 @@
 """Recognizes ``host_error.rb``, OpenNebula's hook for failed hosts, and checks what replaces it.
 
-That script powers a failed host off (*fences* it), and then moves, recreates or deletes its VMs. It
+That script powers a failed host off (fences it), and then moves, recreates or deletes its VMs. It
 cannot work here, because the zone releases a VM only from a host that it knows to be fenced.
 HA_POLICY and each host's fence device do that work instead.
 """

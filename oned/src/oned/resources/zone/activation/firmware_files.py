@@ -1,6 +1,6 @@
 """Checks that the adoption can copy each guest's UEFI variables and TPM state.
 
-A *source* is such a file that the VM's directory lacks. It is on the VM's last host.
+A *firmware source* is such a file that the VM's directory lacks. It is on the VM's last host.
 """
 
 from __future__ import annotations

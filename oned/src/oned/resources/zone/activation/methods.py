@@ -1,8 +1,8 @@
 """Implements ``one.zone.activate``, which lets an imported or restored zone control its hosts.
 
-A zone that was imported from OpenNebula first *surveys* (checks) its machines, and then *adopts*
-(takes over) each image and VM. A restored zone is a *copy*, which stays inactive while its original
-may be alive.
+A zone that was imported from OpenNebula first surveys (checks) its machines, and then adopts (takes
+over) each image and VM. A restored zone is a copy, which stays inactive while its original may be
+alive.
 """
 
 from __future__ import annotations

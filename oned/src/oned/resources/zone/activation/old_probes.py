@@ -1,4 +1,4 @@
-"""Names the custom monitoring scripts (*probes*) of an OpenNebula cloud. None of them runs here."""
+"""Names the custom monitoring scripts (probes) of an OpenNebula cloud. None of them runs here."""
 
 from __future__ import annotations
 

@@ -1,10 +1,8 @@
 """Checks that OpenNebula has stopped, and that its machines match the imported database.
 
-Each host, storage host and old *front-end* (a machine that ran OpenNebula) runs a read-only shell
-script. Each line of its output is a keyword and a value. The result is a ``Verdict`` with
-*problems*, which prevent the zone's activation, and *notes*, which do not.
-
-A *placement* is the row that says on which host and datastore a VM is.
+Each host, storage host and old front-end (a machine that ran OpenNebula) runs a read-only shell
+script. Each line of its output is a keyword and a value. The result is a ``Verdict`` with problems,
+which prevent the zone's activation, and notes, which do not.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Removes password *digests*, which are fast and unsalted, from a protected zone.
+"""Removes password digests, which are fast and unsalted, from a protected zone.
 
 One data migration replaces them by slow hashes in the users' rows. Those rows are shared, so a
 slave of a federation only waits for the master's hashes. A second migration replaces them in the

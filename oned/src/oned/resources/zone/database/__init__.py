@@ -1,6 +1,6 @@
 """The API methods behind ``onedb``. They take the place of OpenNebula's raw SQL.
 
-A *body* is an object's stored XML. Begin with ``bodies``.
+Begin with ``bodies``.
 
 - ``bodies`` shows and replaces bodies, and ``editing`` validates an edited one
 - ``repair`` applies the fixes that ``oned.fsck`` has computed

@@ -1,7 +1,7 @@
 """Implements ``one.zone.purge``, which deletes old data, one bounded batch at a time.
 
 A batch starts at the ID or key ``first``. The returned ``Batch`` says where to continue, and how
-much was deleted. A *series* is a table of numbered rows for each VM: its history records or log
+much was deleted. A *row series* is a table of numbered rows for each VM: its history records or log
 lines.
 
 Accounting has rows of its own, from which showback is computed when it is read. They outlast a VM

@@ -1,7 +1,7 @@
 """Implements ``one.zone.repair``, which applies the repairs that ``onedb fsck`` has computed.
 
-A repair is a list of *fixes*, with *guards*: preconditions that certain rows exist or are
-unchanged. A *token* changes with each repair or edit, so that outdated repairs are refused.
+A repair is a list of fixes, with guards: preconditions that certain rows exist or are unchanged. A
+*repair token* changes with each repair or edit, so that outdated repairs are refused.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
 """Updates a restored database to match the VMs that differ on its hosts.
 
-``oned.resources.zone.restores`` finds these *differences*. A VM's *record* is an encrypted copy of
-its definition, stored beside its disks. To *reclaim* a VM is to replace the database's version with
-the record's, in one Raft entry. That releases the leases, images, quotas and host capacity of the
-old version, and *books* (allocates) those of the new one. An *obstacle* is a reason why that is
-impossible for now. A preview runs the same code without committing.
+``oned.resources.zone.restores`` finds these differences. To reclaim a VM is to replace the
+database's version with the record's, in one Raft entry. That releases the leases, images, quotas
+and host capacity of the old version, and *books* (allocates) those of the new one. A preview runs
+the same code without committing.
 
 Begin with ``decision``.
 
@@ -16,4 +15,6 @@ Begin with ``decision``.
 - ``disks`` books its images
 - ``addresses`` books its leases, security groups and router
 - ``places`` books its hosts, and ends an interrupted operation
+
+An *obstacle* is a reason why a VM cannot be reclaimed for now.
 """

@@ -1,9 +1,7 @@
 """Leases the addresses of a reclaimed VM, and finds its networks, security groups and router.
 
-After a restore, a VM is *reclaimed* from the copy of its definition that its host has. The
-``Intake`` holds that VM, the draft, and the *obstacles* that an administrator must remove first.
-
-A *draft* collects the changes of one transaction.
+After a restore, a VM is reclaimed from the copy of its definition that its host has. The ``Intake``
+holds that VM, the draft, and the obstacles that an administrator must remove first.
 """
 
 from __future__ import annotations

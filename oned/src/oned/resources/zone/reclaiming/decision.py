@@ -1,11 +1,9 @@
-"""Builds the transaction that *reclaims* a VM which differs from a restored database.
+"""Builds the transaction that reclaims a VM which differs from a restored database.
 
-It releases the resources of the database's version, and *books* (allocates) those in the VM's
-*record*, the copy of its definition that its host has. An address, port or persistent image may
-have passed from one differing VM to another, even in a circle. Such VMs are reclaimed together: all
-release first, and then all book.
-
-A *draft* collects the changes of one transaction.
+It releases the resources of the database's version, and books (allocates) those in the VM's record,
+the copy of its definition that its host has. An address, port or persistent image may have passed
+from one differing VM to another, even in a circle. Such VMs are reclaimed together: all release
+first, and then all book.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
 """Stores a reclaimed VM with its owner, quota usage, history, VM group and scheduled actions.
 
-After a restore, a VM is *reclaimed* from its *record*, the copy of its definition that its host
-has. The ``Intake`` holds that VM, the draft, notes for the administrator, and the *obstacles* that
-prevent the change.
-
-A *draft* collects the changes of one transaction.
+The ``Intake`` holds the VM, the draft, notes for the administrator, and the obstacles that prevent
+the change.
 """
 
 from __future__ import annotations

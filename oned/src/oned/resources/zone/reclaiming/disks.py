@@ -1,9 +1,7 @@
 """Attaches a reclaimed VM to its images, and registers the images that the zone lacks.
 
-After a restore, a VM is *reclaimed* from its *record*, which is on its host and also describes its
-images. The ``Intake`` holds that VM, the draft, and the *obstacles* that prevent the change.
-
-A *draft* collects the changes of one transaction.
+After a restore, a VM is reclaimed from its record, which is on its host and also describes its
+images. The ``Intake`` holds that VM, the draft, and the obstacles that prevent the change.
 """
 
 from __future__ import annotations

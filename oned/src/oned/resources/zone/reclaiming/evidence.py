@@ -1,8 +1,7 @@
 """Chooses the version of a differing VM that a restored database can safely take.
 
-A *record* is the copy of a VM's definition beside its disks. A ``Difference`` has the newest
-record, and what each host has of the VM. A VM's *home* is its main host and datastore. If no
-version is safe, ``Blocked`` tells the administrator what to do.
+A ``Difference`` has the newest record, and what each host has of the VM. If no version is safe,
+``Blocked`` tells the administrator what to do.
 """
 
 from __future__ import annotations

@@ -1,8 +1,5 @@
 """Holds the state of reclaiming one VM, and maps its references to this zone's objects.
 
-After a restore, a VM is *reclaimed* from its *record*, the copy of its definition that its host
-has. An *obstacle* is a reason why that is impossible for now.
-
 An ID in the record may now belong to another object, and a name to another tenant. So an ID alone
 counts only if it was assigned before the restored point, and a name only together with its owner.
 """

@@ -1,9 +1,6 @@
 """Implements ``one.zone.reclaim``, which updates a restored database for one VM.
 
-A *difference* says how the VM, or a chain of its backups, has changed since the restored point. To
-*reclaim* it is to apply it to the database. To *dismiss* it is to keep the database's version.
-
-The zone's *level* is the version of its stored formats.
+To *dismiss* a difference is to keep the database's version.
 """
 
 from __future__ import annotations

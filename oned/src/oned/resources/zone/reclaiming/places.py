@@ -1,10 +1,6 @@
 """Places a reclaimed VM on its hosts, and ends the operation that its record was written in.
 
-After a restore, a VM is *reclaimed* from its *record*, the copy of its definition that its host
-has. A *placement* reserves its capacity on a host. A *sighting* is what one host or datastore has
-of it. The ``Intake`` holds the VM, the draft, and the *obstacles* that prevent the change.
-
-A *draft* collects the changes of one transaction.
+The ``Intake`` holds the VM, the draft, and the obstacles that prevent the change.
 """
 
 from __future__ import annotations

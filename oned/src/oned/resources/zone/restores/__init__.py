@@ -1,10 +1,10 @@
 """Keeps a restored zone from harming what its hosts did after the restored point.
 
-Each restore begins a new *history* of the database, and opens a *comparison*. The zone *surveys*
-each *source*, which is a host or a shared datastore. What one source has of one VM is a *sighting*.
-It may include the VM's *record*, an encrypted copy of its definition, whose *stamp* says when it
-was written. A VM that disagrees with the database gets a *difference*: it is locked, and its
-addresses and images are *held*, until an administrator reclaims it
+Each restore begins a new history of the database, and opens a comparison. In the *restore survey*,
+the zone examines each *comparison source*, which is a host or a shared datastore. What one source
+has of one VM is a *sighting*. It may include the VM's record, an encrypted copy of its definition,
+whose stamp says when it was written. A VM that disagrees with the database gets a difference: it is
+locked, and its addresses and images are held, until an administrator reclaims it
 (``oned.resources.zone.reclaiming``).
 
 Begin with ``precautions``, then read ``progress`` and ``judging``.

@@ -1,8 +1,7 @@
 """Stores how far a restored database reaches, to recognize VM records that are newer.
 
-A *record* is the copy of a VM's definition on its host. Its *stamp* has the Raft index and the
-*history* at which it was written. A history is the dotted ID of a zone's data, and changes with
-each restore.
+A VM record's stamp has the Raft index and the history at which it was written. A history is written
+as a dotted ID.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Describes how two versions of a VM differ, and how a host differs from one of them.
 
 Each difference is a clause such as "it has gained disk 2". ``known`` is the restored database's
-version. ``later`` is from a *record*, the copy of the VM's definition on its host. A VM's *home* is
-its main placement on a host and datastore.
+version. ``later`` is from a record, the copy of the VM's definition on its host.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Keeps a restored zone, a *copy*, away from the hosts while its *original* may be alive.
+"""Keeps a restored zone, a copy, away from the hosts while its original may be alive.
 
 The copy asks the original's servers and the hosts once, and becomes active by itself if it finds no
-*sign* of the original. Otherwise it stays inactive until an administrator activates it: a later
+sign of the original. Otherwise it stays inactive until an administrator activates it: a later
 outage of the original is no consent. A host that did not answer is marked as *unasked*, and is
 asked before the zone first connects to it.
 
-A database whose whole directory has *moved* looks for its original in the same way. It counts as
+A database whose whole directory has moved looks for its original in the same way. It counts as
 restored only if it finds one, or lacks something that a host has seen: see ``reverts``.
 """
 

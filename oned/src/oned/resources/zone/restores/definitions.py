@@ -1,4 +1,4 @@
-"""Splits a VM's stored definition into named *parts*, so that two versions can be compared.
+"""Splits a VM's stored definition into named parts, so that two versions can be compared.
 
 The definition is everything that is stored for the VM, except what the zone only observes. So a new
 field or attribute is compared without a change here. A part's name appears in messages; its value

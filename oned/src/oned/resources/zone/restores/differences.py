@@ -1,8 +1,7 @@
 """Stores how a VM on the hosts differs from the restored database.
 
-While a VM has such a *difference*, it is locked, and the addresses, ports and images that it uses
-are *held*, so that no other VM gets them. A *sighting* is what one host or datastore has of a VM. A
-*record* is the copy of a VM's definition beside its disks.
+While a VM has such a difference, it is locked, and the addresses, ports and images that it uses are
+held, so that no other VM gets them.
 """
 
 from __future__ import annotations

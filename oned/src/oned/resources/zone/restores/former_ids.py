@@ -1,6 +1,6 @@
-"""Stores which IDs were assigned before a restored point, and so mean the same on both sides of it.
+"""Stores which IDs were assigned before a restored point.
 
-A *history* is the ID of a zone's data, and changes with each restore.
+Those IDs mean the same on both sides of that point.
 """
 
 from __future__ import annotations

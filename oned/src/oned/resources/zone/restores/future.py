@@ -1,8 +1,7 @@
 """Collects what happened after a restored point, from later copies of the zone's database.
 
-A ``Future`` holds the result. Its *evidence* about a VM is a ``Difference`` with the VM's newest
-record, or its termination. A *record* is a VM's complete definition at one moment. A *stamp* orders
-such moments. A ``Footprint`` summarizes what a VM uses.
+A ``Future`` holds the result. Its evidence about a VM is a ``Difference`` with the VM's newest
+record, or its termination. A ``Footprint`` summarizes what a VM uses.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Holds back orders, and locks VMs and images, in a zone that was restored from a backup.
 
-An *order* is a stored action for a host. One from the backup may be harmful, because the hosts have
-changed since.
+An order from the backup may be harmful, because the hosts have changed since.
 """
 
 from __future__ import annotations

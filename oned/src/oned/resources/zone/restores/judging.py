@@ -1,10 +1,5 @@
 """Decides whether a VM agrees with a restored database, each time that new evidence arrives.
 
-A *sighting* is what one host or shared datastore has of the VM. It may include a *record*, the copy
-of the VM's definition beside its disks. A *case* is all evidence about one VM, which is stored as a
-*difference* if the VM disagrees. ``known`` is the database's version, and its *home* is its main
-placement. A VM's *standing* says how certain it is that the VM agrees.
-
 Hosts answer in any order, and again after a failover. So each verdict is made from all the evidence
 that is stored for the VM, and replaces the former one.
 """

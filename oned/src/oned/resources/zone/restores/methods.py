@@ -1,6 +1,6 @@
 """Implements ``one.zone.differences`` and ``one.zone.giveup``.
 
-A restored zone compares its database with each *source*: a host, or a shared or backup datastore.
+A restored zone compares its database with each source: a host, or a shared or backup datastore.
 These methods show the result, and end the wait for a source.
 """
 

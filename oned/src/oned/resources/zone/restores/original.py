@@ -1,8 +1,7 @@
-"""Looks for signs that the zone from which this one was restored, its *original*, is still alive.
+"""Looks for signs that the zone from which this one was restored, its original, is still alive.
 
 A *sign* is a sentence about one of its servers that answers, or a host that is connected to a
-leader. A *history* is the ID of a zone's data, whose first part survives a restore. Nothing is
-changed here.
+leader. Nothing is changed here.
 """
 
 from collections.abc import Sequence

@@ -1,10 +1,7 @@
 """Makes the first change after a restore, so that the zone can start without harming its VMs.
 
-It holds back the backup's *orders* (stored actions for hosts), and opens the *comparison* of the
-database with the hosts. A ``Future`` has what later copies of the database show. A *difference*
-says how a VM has changed since.
-
-A *draft* collects the changes of one transaction.
+It holds back the backup's orders (stored actions for hosts), and opens the comparison of the
+database with the hosts. A ``Future`` has what later copies of the database show.
 """
 
 from __future__ import annotations

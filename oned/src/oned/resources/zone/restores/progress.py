@@ -1,8 +1,7 @@
 """The steps by which the leader compares a restored database with its hosts.
 
-It *surveys* each *source*, a host or shared datastore. A *sighting* is what one source has of one
-VM. To *judge* a VM is to store whether and how it differs from the database. Any leader may repeat
-each step.
+It surveys each source, a host or shared datastore. To *judge* a VM is to store whether and how it
+differs from the database. Any leader may repeat each step.
 """
 
 from __future__ import annotations

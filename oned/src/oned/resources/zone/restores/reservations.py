@@ -1,7 +1,6 @@
 """Reserves ("holds") the addresses, console ports and images of VMs that differ after a restore.
 
-The restored database may list them as free, although a guest uses them. A *record* is the copy of a
-VM's definition on its host. A *sighting* is what one host has of the VM.
+The restored database may list them as free, although a guest uses them.
 """
 
 from __future__ import annotations

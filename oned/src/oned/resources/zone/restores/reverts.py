@@ -1,9 +1,9 @@
 """Detects that the volumes of all servers were rolled back, and treats the zone as a restored one.
 
 The servers cannot tell by themselves, so leaders leave a ``Mark`` with a committed Raft index on
-hosts and on the EndpointSlice. A leader's log has every committed entry. After a *cold start*, in
-which all servers were down, a mark beyond that log is therefore *evidence* of a loss. The zone then
-begins a new *history*, which is the ID of its data. ``oned.server.reverts`` does the I/O.
+hosts and on the EndpointSlice. A leader's log has every committed entry. After a cold start, in
+which all servers were down, a mark beyond that log is therefore evidence of a loss. The zone then
+begins a new history, which is the ID of its data. ``oned.server.reverts`` does the I/O.
 
 A host's mark is read only once after each cold start, so it cannot disturb a running zone.
 

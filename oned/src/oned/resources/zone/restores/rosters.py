@@ -1,4 +1,4 @@
-"""Builds and reads the *roster*: the list of the zone's hosts, of which each hypervisor has a copy.
+"""Builds and reads the roster: the list of the zone's hosts, of which each hypervisor has a copy.
 
 From it, a restored zone learns of the hosts that are newer than its backup. Without it, a VM that
 has moved to such a host would seem to have ended. A roster is sealed like a VM's record, so a host

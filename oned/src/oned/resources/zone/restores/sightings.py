@@ -1,8 +1,4 @@
-"""Groups by VM the directories and guests that a host or datastore reports to a restored zone.
-
-A *sighting* is what one such *source* has of one VM. A directory may hold a *record*, the encrypted
-("sealed") copy of the VM's definition. A *placement* is where a VM is expected.
-"""
+"""Groups by VM the directories and guests that a host or datastore reports to a restored zone."""
 
 from __future__ import annotations
 

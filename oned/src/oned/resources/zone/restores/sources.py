@@ -1,8 +1,7 @@
-"""Tracks the *sources*, hosts and shared datastores, that a restored zone compares itself with.
+"""Tracks the sources, hosts and shared datastores, that a restored zone compares itself with.
 
-The zone *surveys* each source for VMs. A source is stored as *awaited* until it has answered, and
-then as *compared*. An *unregistered* one is missing from the restored database. A *record* is the
-copy of a VM's definition beside its disks.
+The zone surveys each source for VMs. A source is stored as awaited until it has answered, and then
+as *compared*. An *unregistered* one is missing from the restored database.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 The host says so when it refuses this zone's leader. One host may be wrong, so its report is only
 stored until it is confirmed. An inactive zone sends no orders to its hosts.
-
-The zone's *level* is the version of its stored formats.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Derives how and why a VM differs from a restored database, without storing anything.
 
-A *case* is the evidence about one VM: its *sightings*, which are what each host or datastore has of
-it, and its newest *record*, the copy of its definition beside its disks. A case without reasons
-means that the VM agrees. A VM's *home* is its main placement.
+A *case* is the evidence about one VM: its sightings, and its newest record. A case without reasons
+means that the VM agrees.
 """
 
 from __future__ import annotations

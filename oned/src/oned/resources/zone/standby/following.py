@@ -1,13 +1,11 @@
 """Replays the Raft entries of a primary zone in its standby, a read-only copy of that zone.
 
-The standby's *position* (``Standby``) names the last entry that it has applied. The standby keeps
-its own servers, ENDPOINT and password of the user oneadmin. The primary's ENDPOINT and oneadmin are
+The standby's position (``Standby``) names the last entry that it has applied. The standby keeps its
+own servers, ENDPOINT and password of the user oneadmin. The primary's ENDPOINT and oneadmin are
 saved in the position instead, for a promotion.
 
 Each change also stores the position, and is valid only for the position that it read. So each entry
 is applied exactly once, whichever of the standby's leaders proposes it.
-
-A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
 """Implements ``one.zone.handover`` and ``one.zone.promote``. Both may be repeated.
 
-A *standby* zone replays the *archive* of its *primary*. In a *handover*, the primary stops its
-writes. A *promotion* makes the standby take over the hosts. Unless it is planned, it takes the
-*precautions* of a restore, because the last writes may be lost.
-
-A *draft* collects the changes of one transaction.
+Unless a promotion is planned, it takes the precautions of a restore, because the last writes may be
+lost.
 """
 
 from __future__ import annotations

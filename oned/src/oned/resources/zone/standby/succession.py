@@ -4,8 +4,6 @@ A standby has its own values for two things that the federation shares: the pass
 oneadmin, and the zone's ENDPOINT. The primary's values are saved in the standby's ``position``. A
 promotion writes them back, so that the shared rows match the federation's log. The standby's
 ENDPOINT is then *announced* as an ordinary shared write, which waits until one is possible.
-
-A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

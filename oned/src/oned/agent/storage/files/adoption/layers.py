@@ -3,7 +3,7 @@
 In OpenNebula, ``<disk>.snap/<n>`` is snapshot n, with its parent as backing file. The guest writes
 to the *top* layer, which has the highest number. ``<n>.current`` names the file of a snapshot whose
 parent was deleted. A persistent image on shared storage is its own first layer, through a link. The
-*base* is the image that a thin disk keeps as its backing file.
+*disk base* is the image that a thin disk keeps as its backing file.
 
 First each layer gets the data of those below it, which changes no content. Then files are only
 renamed. A disk without snapshots has one layer, and no data is copied.

@@ -1,7 +1,7 @@
 """``onezone configure``: writes the settings and keys of FireEdge and OneFlow.
 
-These two *programs* are OpenNebula's web interface and its service orchestrator. A ``Zone`` holds
-the facts from which their settings are computed.
+These two programs are OpenNebula's web interface and its service orchestrator. A ``Zone`` holds the
+facts from which their settings are computed.
 """
 
 from __future__ import annotations

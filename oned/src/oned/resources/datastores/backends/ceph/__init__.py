@@ -1,7 +1,7 @@
 """The Ceph backend: images and disks are RBD images in a pool, under OpenNebula's names.
 
 A VM's other files are in a directory on its host. Begin with ``CephBackend`` below; ``settings``
-reads the datastore's attributes. A *volatile* disk is one without an image.
+reads the datastore's attributes.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The file backends: ``LOCAL`` uses each host's own disk, and ``SHARED`` a common file system.
 
-``FileBackend`` implements both. A *thin* disk is a qcow2 overlay on its image, and a *volatile*
-disk has no image.
+``FileBackend`` implements both. A *thin disk* is a qcow2 overlay on its image, and a volatile disk
+has no image.
 """
 
 from __future__ import annotations

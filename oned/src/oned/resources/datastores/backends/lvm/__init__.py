@@ -2,8 +2,8 @@
 
 With ``lvm`` (``_Clones``), images are volumes too, and disks are thin clones in their image's
 volume group. With ``fs_lvm_ssh`` (``_Copies``), images are files on a storage host, and are copied
-into the system datastore's group. A VM's other files are in a directory on its host. A *volatile*
-disk has no image. Begin with ``_Volumes``; ``survey`` checks the volumes of an import.
+into the system datastore's group. A VM's other files are in a directory on its host. Begin with
+``_Volumes``; ``survey`` checks the volumes of an import.
 """
 
 from __future__ import annotations

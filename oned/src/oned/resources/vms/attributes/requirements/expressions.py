@@ -3,8 +3,8 @@
 As in OpenNebula, ``&`` and ``|`` have the same precedence, and every comparison with a missing
 attribute is false.
 
-A predicate takes an object's attributes and a *budget*, which counts the steps of the evaluation,
-and raises ``TooExpensive`` when they exceed a limit.
+A predicate takes an object's attributes and a budget, which counts the steps of the evaluation, and
+raises ``TooExpensive`` when they exceed a limit.
 """
 
 from __future__ import annotations

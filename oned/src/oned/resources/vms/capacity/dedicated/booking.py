@@ -1,6 +1,6 @@
-"""Computes a VM's *booking*: the pinned CPUs, NUMA memory and PCI devices it gets on a host.
+"""Computes a VM's booking: the pinned CPUs, NUMA memory and PCI devices it gets on a host.
 
-A booking is passed around as JSON, and stored with the VM's *placement*, its reservation on that
+A booking is passed around as JSON, and stored with the VM's placement, its reservation on that
 host. A running guest and a checkpoint both carry their domain XML to the next host. So while a VM
 keeps its memory, it needs the same nodes and CPUs there.
 """

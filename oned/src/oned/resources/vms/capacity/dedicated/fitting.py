@@ -1,7 +1,6 @@
 """Chooses a VM's PCI devices, NUMA nodes and CPUs from a host's free ones.
 
-A *cell* is a NUMA node of the guest, and a *node* is one of the host. A *selector* describes the
-PCI devices that a VM accepts.
+A selector describes the PCI devices that a VM accepts.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Derives and updates a VM's NUMA_NODE attributes. Each is a *cell*: a NUMA node of the guest.
+"""Derives and updates a VM's NUMA_NODE attributes. Each is a cell: a NUMA node of the guest.
 
 Their MEMORY is in MB in a template, and in KB in a VM.
 """

@@ -1,7 +1,6 @@
 """A VM's PCI vectors: the devices that it asks for, and those that it has on its host.
 
-A *vector* is one attribute ``PCI = [ ... ]``, and its *items* are its key-value pairs. A *selector*
-holds the vendor, device and class IDs and the address that a vector asks for.
+A selector holds the vendor, device and class IDs and the address that a vector asks for.
 """
 
 from __future__ import annotations

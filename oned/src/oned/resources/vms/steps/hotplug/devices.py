@@ -1,7 +1,7 @@
 """Adds one DISK, NIC or PCI device to a deployed VM's TEMPLATE (``vm.spec``), or removes one.
 
-No host is contacted here. A device's *items* are its key-value pairs. Its *spellings* record how
-the client wrote values that are stored in canonical form.
+No host is contacted here. A device's spellings record how the client wrote values that are stored
+in canonical form.
 """
 
 from __future__ import annotations

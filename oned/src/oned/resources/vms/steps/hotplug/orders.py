@@ -1,4 +1,4 @@
-"""Builds the *work*, the request to a host's agent, for hotplug steps, and reads the results."""
+"""Builds the work, the request to a host's agent, for hotplug steps, and reads the results."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Code that the operations ``migrate`` and ``live_migrate`` share.
 
-A migrating VM has two *placements*, or reservations: its *home* and a *target*. The *handover*
-makes the target the home, and the former home the *source*. Begin with ``move``.
+A migrating VM has two placements, or reservations: its home and a target. The handover makes the
+target the home, and the former home the source. Begin with ``move``.
 
 move    the base class, with the reservation, the handover and the clean-up
 checks  refuses migrations that cannot succeed

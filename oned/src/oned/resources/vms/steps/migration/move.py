@@ -1,16 +1,8 @@
 """The beginning and the end that all migrations share.
 
-A migrating VM has two *placements*, or reservations: its *home* and a *target*. The *handover*
-makes the target the home, and the former home the *source*. The *spare* is whichever is not the
-home.
+Of a migrating VM's two placements, the *spare* is whichever is not its home.
 
-An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
-an *order*, a stored request to a host, and its docstring says what the host then does. A method
-that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
-*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
-
-The *route* is the row that names a migration's two hosts for the scheduler. A *fenced* host has
-been forced off.
+The *migration route* is the row that names a migration's two hosts for the scheduler.
 """
 
 from __future__ import annotations

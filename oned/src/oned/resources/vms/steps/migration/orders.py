@@ -1,7 +1,7 @@
-"""Builds the *work*, the request to a host's agent, for the steps of a migration.
+"""Builds the work, the request to a host's agent, for the steps of a migration.
 
-A ``Role`` names one of the VM's *placements*, or reservations on hosts: its current *home*, the
-*target*, or the *source* that it has left. ``migration`` is the migration's unique name.
+A ``Role`` names one of the VM's placements, or reservations on hosts: its current home, the target,
+or the source that it has left. ``migration`` is the migration's unique name.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Updates the recorded sizes and snapshots of a VM's disks, and its system snapshots.
 
-A *system snapshot* covers the guest's memory and all its writable disks. A persistent image's row
-gets each change of its disk immediately, so that its owner's quota is enforced. The disk is *saved*
-when its data is copied back to that image. *Work* is a request to a host's agent.
+A persistent image's row gets each change of its disk immediately, so that its owner's quota is
+enforced.
 """
 
 from __future__ import annotations
