@@ -27,8 +27,9 @@ RUN python3 -m venv /opt/build \
 FROM build AS oned-build
 RUN python3 -m venv --without-pip /opt/onezone \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --require-hashes -r /packages/oned.txt
-COPY oned/pyproject.toml oned/README.md oned/LICENSE /src/
+COPY oned/pyproject.toml oned/hatch_build.py oned/README.md oned/LICENSE /src/
 COPY oned/src /src/src
+COPY docs /docs
 RUN /opt/build/bin/pip wheel --no-build-isolation --no-deps -w /src/dist /src \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --no-deps /src/dist/*.whl
 

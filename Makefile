@@ -127,8 +127,8 @@ bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-impor
 	$(bench.$*) $(BENCH_ARGS)
 
 # Generating and building
-docs: deps ## write the generated pages of docs/reference, and the console's runbooks
-	$(RUN) tools.generate docs runbooks
+docs: deps ## write the generated pages of docs/reference
+	$(RUN) tools.generate docs
 site: deps ## build the manual as a site with search, in build/site/html; fails on a broken link
 	$(RUN) tools.site
 screenshots: deps # take the manual's pictures of the console again

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import re
+import subprocess
 import tomllib
 import zipfile
 from pathlib import Path
 
 import pytest
 import yaml
+from hatchling.builders.sdist import SdistBuilder
 from hatchling.builders.wheel import WheelBuilder
 
 from lab import history
 from oned import __version__
+from oned.manual import pages
 from oned.model.tables.levels import LATEST
 from onezone_operator.config import Settings
 from onezone_operator.reconcile.servers.upgrade import LOG_FORMATS, ZONE_LEVELS, Version
@@ -89,3 +92,14 @@ def test_wheels_contain_the_licence(folder, tmp_path):
     with zipfile.ZipFile(path) as wheel:
         (name,) = (each for each in wheel.namelist() if each.endswith("/licenses/LICENSE"))
         assert wheel.read(name) == (ROOT / "LICENSE").read_bytes()
+
+
+def test_wheels_contain_the_manual_also_if_built_from_the_sdist(tmp_path):
+    (sdist,) = SdistBuilder(str(ROOT / "oned")).build(directory=str(tmp_path))
+    subprocess.run(["tar", "-xf", sdist, "-C", tmp_path], check=True)
+    source = Path(sdist.removesuffix(".tar.gz"))
+    for project in (ROOT / "oned", source):
+        (path,) = WheelBuilder(str(project)).build(directory=str(tmp_path), versions=["standard"])
+        with zipfile.ZipFile(path) as wheel:
+            names = [name for name in wheel.namelist() if name.startswith("oned/manual/docs/")]
+        assert sorted(names) == sorted(f"oned/manual/docs/{page}.md" for page in pages.paths())

@@ -63,6 +63,9 @@ def sources(target: str) -> list[Path]:
     files += [root / "requirements" / f"{target}.txt"]
     files += [root / target / name for name in ("pyproject.toml", "README.md", "LICENSE")]
     files += [path for path in (root / target / "src").rglob("*") if path.is_file()]
+    if target == "oned":
+        pages = set(root.glob("docs/**/*.md")) - set(root.glob("docs/development/**/*.md"))
+        files += [root / "oned" / "hatch_build.py", *pages]
     return sorted(path for path in files if path.suffix != ".pyc" and ".egg-info" not in str(path))
 
 

@@ -15,7 +15,6 @@ GENERATORS = (
     "crds",
     "allowed",
     "docs",
-    "runbooks",
     "parts",
 )
 """In order of dependence. Each is imported only after the earlier ones have written their files."""

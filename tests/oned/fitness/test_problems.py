@@ -1,6 +1,5 @@
 """The list of standing problems, and those that follow from a server's status."""
 
-import json
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -98,8 +97,3 @@ def test_names_are_unique_and_runbooks_exist():
     assert len(problems.ALL) == len(declared) + len(impairments.ALL)
     pages = {page.stem for page in (ROOT / "docs" / "runbooks").iterdir()}
     assert {problem.runbook or GENERAL_RUNBOOK for problem in problems.ALL.values()} <= pages
-
-
-def test_the_console_has_a_copy_of_each_problems_runbook():
-    copies = json.loads((ROOT / "oned/src/oned/console/static/runbooks.json").read_text())
-    assert {problem.runbook or GENERAL_RUNBOOK for problem in problems.ALL.values()} <= set(copies)

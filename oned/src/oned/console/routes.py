@@ -19,6 +19,7 @@ from oned.console.form_requests import FormRequests
 from oned.console.guards import PATH, json_response
 from oned.console.live import Pages
 from oned.console.logins import Logins
+from oned.console.manual import Manual
 from oned.console.viewer import LoggedOut, catch_up
 from oned.console.views.base import Json, Query, Shared, View
 from oned.console.views.operations import LocalOperationsView
@@ -62,6 +63,7 @@ class Console:
         self._forms = FormRequests()
         self._logins = Logins(api)
         self._pages = Pages(api.services, self._shared)
+        self._gets = {"session": self._name_user, "manual": Manual().answer}
         self._posts: dict[str, Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]] = {
             "session/code": self._logins.take_code,
             "session/enroll": self._logins.offer_factor,
@@ -123,8 +125,8 @@ class Console:
         match request.method, name:
             case "GET" | "HEAD", "/" | "/console":
                 return web.Response(status=302, headers={"Location": f"{PATH}/"})
-            case "GET", "session":
-                return json_response({"user": (await self._logins.viewer(request)).caller.uname})
+            case "GET", _ if name in self._gets:
+                return await self._gets[name](request)
             case "POST", "session":
                 return await self._logins.log_in(request)
             case "DELETE", "session":
@@ -145,6 +147,10 @@ class Console:
                 return self._shared.assets.answer(request, name)
             case _:
                 raise Refusal(405, "This path does not take that method")
+
+    async def _name_user(self, request: web.BaseRequest) -> web.Response:
+        """Respond with the name of the user who is logged in."""
+        return json_response({"user": (await self._logins.viewer(request)).caller.uname})
 
     async def _describe_form(self, request: web.BaseRequest) -> web.Response:
         """Respond with the posted form's fields and the result of its dry run."""

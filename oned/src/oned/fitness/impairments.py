@@ -10,6 +10,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import IntEnum
 
+from oned.manual import cite
+
 DETAIL_LENGTH = 500
 NAMES_SHOWN = 8
 
@@ -176,7 +178,7 @@ CLEARTEXT = Impairment(
     "cleartext",
     Severity.NOTICE,
     "Another machine has sent it a request over plain HTTP in the last ten minutes",
-    "Enable HTTPS: see docs/how-to/tls.md. This server's log names the machines.",
+    f"Enable HTTPS: see {cite('tls')}. This server's log names the machines.",
 )
 
 ALL = {

@@ -14,6 +14,7 @@ from oned.fitness.choice import EVERYTHING
 from oned.fitness.impairments import DATABASE, PEERS, listed
 from oned.fitness.overview import Overview, Server, State
 from oned.fitness.problems import Concern
+from oned.manual import cite
 
 NOTICE = "notice"
 DEGRADED = "degraded"
@@ -194,7 +195,7 @@ def of_quorum(zone: Overview) -> Iterator[Concern]:
     # Raft deposes a leader that no majority answers, so a leader disproves missing reports.
     if absent and len(writers if leader else able) < needed:
         if missing:
-            remedy += " If they are lost, see docs/how-to/recover-from-a-disaster.md."
+            remedy += f" If they are lost, see {cite('recover-from-a-disaster')}."
         yield problems.NO_QUORUM.concern(f"The zone refuses changes: {counted}", remedy=remedy)
         return
     if leader is None:

@@ -12,6 +12,7 @@ from enum import Enum, auto
 
 from oned.fitness import impairments
 from oned.fitness.impairments import DETAIL_LENGTH, Finding, Severity
+from oned.manual import cite
 
 
 class Subject(Enum):
@@ -105,7 +106,7 @@ NO_QUORUM = Problem(
     Severity.CRITICAL,
     Subject.ZONE,
     "Fewer than a majority of the voters can vote",
-    "Bring back the missing servers. If they are lost, see docs/how-to/recover-from-a-disaster.md.",
+    f"Bring back the missing servers. If they are lost, see {cite('recover-from-a-disaster')}.",
     failover=True,
     runbook="OneZoneQuorumLost",
 )
@@ -263,7 +264,7 @@ SERVER_ENDPOINT = Problem(
     Subject.SERVER,
     "Its ONED_SERVER_ENDPOINT or ONED_SERVER_PEER is not the address that the zone has for it",
     "If it has moved, run the same 'oned move' on every server, this one included: see"
-    " docs/how-to/change-addresses.md. Otherwise, correct the variable and restart it.",
+    f" {cite('change-addresses')}. Otherwise, correct the variable and restart it.",
 )
 
 MOVE_PENDING = Problem(
@@ -281,7 +282,7 @@ TROUBLE = Problem(
     Severity.CRITICAL,
     Subject.SERVER,
     "It refuses a peer's data, finds that the databases differ, or has a floating IP in doubt",
-    "Read its log, and docs/how-to/troubleshooting.md.",
+    f"Read its log, and {cite('troubleshooting')}.",
     failover=True,
     runbook="OneZoneDatabaseTrouble",
 )
@@ -292,7 +293,7 @@ CERTIFICATE = Problem(
     Subject.SERVER,
     "Its peer or API certificate has less than 30 days and a quarter of its lifetime left."
     " Critical below 7 days and a twelfth",
-    "Run 'oned pki renew' there, or install a new certificate: see docs/how-to/tls.md.",
+    f"Run 'oned pki renew' there, or install a new certificate: see {cite('tls')}.",
     runbook="OneZoneCertificateExpiring",
 )
 
@@ -408,7 +409,7 @@ AUTHORITY = Problem(
     Subject.ZONE,
     "The CA of a peer or API certificate has less than a year and a quarter of its lifetime"
     " left. Critical below 7 days and a twelfth",
-    "Rotate the CA, since no certificate outlasts it: see docs/how-to/tls.md.",
+    f"Rotate the CA, since no certificate outlasts it: see {cite('tls')}.",
 )
 
 ZONE_DISABLED = Problem(
@@ -442,7 +443,7 @@ TAKEOVER = Problem(
     Severity.CRITICAL,
     Subject.ZONE,
     "A host reports that another zone has taken over",
-    "Find out which zone is in use, and stop the other: see docs/how-to/standby.md.",
+    f"Find out which zone is in use, and stop the other: see {cite('standby')}.",
     runbook="OneZoneTakeoverReported",
 )
 
@@ -509,7 +510,7 @@ PLAIN_HTTP = Problem(
     Severity.NOTICE,
     Subject.ZONE,
     "A server accepts plain HTTP beyond loopback, even if only through API_TLS/ALLOW_HTTP",
-    "Enable HTTPS: see docs/how-to/tls.md.",
+    f"Enable HTTPS: see {cite('tls')}.",
 )
 
 UNSEALED = Problem(
@@ -527,7 +528,7 @@ PLAIN_CREDENTIALS = Problem(
     Subject.ZONE,
     "Credentials are not protected at rest, so a copy of the database is enough to log in",
     "Run 'onezone protect-credentials', or set spec.protectCredentials on Kubernetes. Read"
-    " docs/how-to/protect-credentials.md first.",
+    f" {cite('protect-credentials')} first.",
 )
 
 NO_BACKUPS = Problem(
@@ -536,7 +537,7 @@ NO_BACKUPS = Problem(
     Subject.ZONE,
     "No server has taken a nightly backup, and no schedule has been reported. A standby, a local"
     " zone and a zone on loopback need none",
-    "Schedule backups: see docs/how-to/back-up-a-zone.md.",
+    f"Schedule backups: see {cite('back-up-a-zone')}.",
 )
 
 NO_RETENTION = Problem(
@@ -573,7 +574,7 @@ VM_BLOCKED = Problem(
     Subject.ZONE,
     "A running VM whose HA_POLICY is to restart would stay down if its host failed",
     "Repair the cause in 'onevm show', or set the VM's HA_POLICY to NONE: see"
-    " docs/how-to/survive-host-failures.md.",
+    f" {cite('survive-host-failures')}.",
     after_seconds=5.0,
 )
 

@@ -27,6 +27,7 @@ from oned.config import DEFAULT_PATH, default_text, kinds, load_environment, par
 from oned.constants import CA_PORT, RPC_PORT
 from oned.errors import JoinError
 from oned.leader_hooks.addresses import Floating
+from oned.manual import cite
 from oned.net import pki
 from oned.net.endpoint import located
 from oned.net.pki.files import API_CERTIFICATE, PUBLIC, load_certificate, write
@@ -44,7 +45,7 @@ from oned.storage.sealed import keys
 MARKER = ".bootstrap"
 _BEGUN = b"begun\n"
 _DONE = b"done\n"
-_START_OVER = "To start over, see 'Uninstall' in docs/how-to/operate-on-bare-metal.md"
+_START_OVER = f"To start over, see {cite('operate-on-bare-metal#uninstall')}"
 _ANSWER_SECONDS = 15.0
 _POLL_SECONDS = 0.1
 
@@ -164,7 +165,7 @@ def _require_same(
             raise JoinError(
                 f"This machine already has the database of a zone, which was created without"
                 f" {option} {differing[0]}. Nothing was changed. To change a zone's addresses or"
-                " names, see docs/how-to/change-addresses.md"
+                f" names, see {cite('change-addresses')}"
             )
 
 

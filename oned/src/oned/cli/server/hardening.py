@@ -24,6 +24,7 @@ from oned.cli.toolkit import outages
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import parse_config, profile
 from oned.errors import JoinError
+from oned.manual import cite
 from oned.model.accounts.protection import State
 from oned.net import pki
 from oned.net.pki.files import load_certificate, write
@@ -42,8 +43,8 @@ RESTART_DUE = ".restart-due"
 _APPEND = 1
 _FIRST_ROUND = "First run 'oned harden' without --https-only on every server"
 _SOLO = (
-    "A server without a zone (SERVER_ID = -1) has no CA to renew its certificate. Enable HTTPS as"
-    " in docs/how-to/tls.md"
+    "A server without a zone (SERVER_ID = -1) has no CA to renew its certificate. To enable HTTPS,"
+    f" see {cite('tls')}"
 )
 
 
@@ -95,7 +96,7 @@ def _plan(
     if status["credentials"] != State.PROTECTED and not config.standby:
         yield Step(
             "hash the passwords and encrypt the other credentials. This applies to a whole"
-            " federation, and cannot be undone: see docs/how-to/protect-credentials.md",
+            f" federation, and cannot be undone: see {cite('protect-credentials')}",
             lambda: protecting.protect_credentials(machine),
         )
     text, changes = _new_settings(machine, source, https_only=https_only)

@@ -9,11 +9,11 @@ import { create } from "./pages/create.js";
 import { datastore, datastores } from "./pages/datastores.js";
 import { host, hosts } from "./pages/hosts.js";
 import { image, images } from "./pages/images.js";
+import { manual, runbook } from "./pages/manual.js";
 import { network, networks } from "./pages/networks.js";
 import { operations } from "./pages/operations.js";
 import { overview } from "./pages/overview.js";
 import { quotas } from "./pages/quotas.js";
-import { runbook } from "./pages/runbook.js";
 import { screen } from "./pages/screen.js";
 import { secgroup, secgroups } from "./pages/secgroups.js";
 import { template, templates } from "./pages/templates.js";
@@ -42,7 +42,7 @@ export const PAGES = {
   networks, "networks/:": network,
   secgroups, "secgroups/:": secgroup,
   quotas, cost, account,
-  zone, runbook,
+  zone, runbook, manual,
   hosts, "hosts/:": host, availability,
   users, "users/:": user,
   groups, "groups/:": group,
@@ -56,4 +56,5 @@ export const SECTIONS = {
   Networking: { networks: ["Networks"], secgroups: ["Security groups"] },
   Usage: { quotas: ["Quotas"], cost: ["Cost"] },
   Administration: { zone: ["Zone", "sees_zone"], hosts: ["Hosts", "sees_hosts"], availability: ["High availability", "is_admin"], users: ["Users", "sees_users"], groups: ["Groups", "sees_users"] },
+  Help: { manual: ["Manual"] },
 };

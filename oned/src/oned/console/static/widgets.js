@@ -11,6 +11,7 @@ const ICONS = {
   zone: "M12 3a2.5 2.5 0 1 0 0 5 2.5 2.5 0 0 0 0-5M5 16a2.5 2.5 0 1 0 0 5 2.5 2.5 0 0 0 0-5m14 0a2.5 2.5 0 1 0 0 5 2.5 2.5 0 0 0 0-5M10.7 8l-4.4 8m7-8 4.4 8M7.5 18.5h9",
   vms: "M3 5h18v11H3zm6 15h6m-3-4v4",
   operations: "M3 12h4l3-7 4 14 3-7h4",
+  manual: "M12 6c-2-2-5-2-8-2v14c3 0 6 0 8 2 2-2 5-2 8-2V4c-3 0-6 0-8 2v14",
   hosts: "M4 4h16v7H4zm0 9h16v7H4zm4-5.5h.5m-.5 9h.5",
   availability: "M12 20 4.5 12.5A4.8 4.8 0 0 1 12 6.5a4.8 4.8 0 0 1 7.5 6z",
   datastores: "M5 6c0-4 14-4 14 0S5 10 5 6v12c0 4 14 4 14 0V6M5 12c0 4 14 4 14 0",
@@ -47,8 +48,19 @@ export const muted = (...text) => h("span.muted", text);
 export const mono = (...text) => h("span.mono", text);
 export const command = (text) => h("pre", text);
 
-/** Text whose `commands` are in backticks. */
-export const inline = (text) => text.split("`").map((part, index) => (index % 2 ? h("code", part) : part));
+export const manualLink = (page, section, ...text) => link(`manual?${new URLSearchParams(section ? { page, section } : { page })}`, text);
+
+/** Text in which each 'onezone manual PAGE#section' becomes a link to that page. */
+export const cited = (text) =>
+  text.split(/['`]onezone manual ([\w/.#-]+)['`]/).map((part, index) => {
+    const [page, section] = part.split("#");
+    return index % 2 ? manualLink(page, section, `the manual (${page})`) : part;
+  });
+
+const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? h("code", part) : part));
+
+/** Text whose `commands` are in backticks, and which may cite the manual. */
+export const inline = (text) => cited(text).map((part) => (typeof part === "string" ? withCode(part) : part));
 
 /** A link to an object. Without a name, it is deleted or not shared with the user. */
 export const reference = (path, id, name, noun) => (name ? link(`${path}/${id}`, h("bdi", name)) : muted(noun, " ", h("small", `#${id}`)));

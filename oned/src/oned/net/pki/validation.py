@@ -11,6 +11,7 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes
 
 from oned.errors import PeerError
+from oned.manual import cite
 from oned.net.pki.files import load_certificate, load_certificates, load_key
 from oned.net.pki.peer import PeerIdentity, identity
 
@@ -20,7 +21,7 @@ JOIN_ADVICE = (
     " SERVER_ID' prints a new one."
 )
 
-ROTATE_ADVICE = "Replace the CA with 'oned pki rotate' on its server: see docs/how-to/tls.md."
+ROTATE_ADVICE = f"Replace the CA with 'oned pki rotate' on its server: see {cite('tls')}."
 
 _DATE_CODES = (9, 10)
 """OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""

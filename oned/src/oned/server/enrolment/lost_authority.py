@@ -6,6 +6,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from oned.errors import JoinError
+from oned.manual import cite
 from oned.net import pki
 from oned.net.pki.files import PRIVATE, load_certificates
 from oned.server.sealing import deposits, layout
@@ -15,7 +16,7 @@ from oned.storage.sealed import backups, keys
 from oned.storage.sealed.backups import File
 from oned.storage.sealed.keys import RecoveryKey
 
-_REPLACE = "Replace the CA instead: see docs/how-to/tls.md"
+_REPLACE = f"Replace the CA instead: see {cite('tls')}"
 
 
 def recover(machine: Layout, key: RecoveryKey) -> None:

@@ -7,7 +7,7 @@ from onezone_operator.models.onezone import OneZone
 _REMEDIES = {
     "address": "Check that this server's pod reaches the API server, and may write EndpointSlices.",
     "api_port": "Check the NetworkPolicies and the network between the servers' pods.",
-    "certificate": "See the condition CertificatesReady, and docs/how-to/tls.md.",
+    "certificate": "See the condition CertificatesReady, and 'onezone manual tls'.",
     "cpu": "Raise spec.resources, or relieve this server's node.",
     "database": "Raise spec.storage.size if the volume is full. If it is broken, run"
     " 'kubectl onezone replace {server}'.",
@@ -27,7 +27,7 @@ _REMEDIES = {
     "kept": "To end that, run 'kubectl onezone release {zone}'.",
     "transfers_off": "To turn them on, remove spec.raft.autoTransfer.",
     "unreachable": "Check its pod and its node, or lift its fence. If it is lost, see"
-    " docs/how-to/replace-a-server.md.",
+    " 'onezone manual replace-a-server'.",
 }
 """By the name of a problem or an impairment. The servers' advice for the others holds as it is."""
 

@@ -109,7 +109,7 @@ def findings(group: str, facts: Facts | None, *, is_optional: bool) -> Iterator[
         yield (
             f"{group} uses {lun.device} but not {', '.join(lun.unused_paths)}, which is the same"
             " LUN, so guests lose their disks with that one path. To set up multipath, see"
-            " docs/how-to/lvm.md#connect-an-iscsi-san"
+            " 'onezone manual lvm#connect-an-iscsi-san'"
         )
     if facts.lock_type:
         yield (

@@ -64,7 +64,7 @@ def crowded(group: str, health: Health) -> str:
     state = "full" if health.room <= 0 else f"{health.used_share:.0%} full"
     return (
         f"The metadata of {group} is {state}. A full group takes no new volume, but its VMs still"
-        " boot and can be deleted. To enlarge it, see docs/how-to/lvm.md#enlarge-a-group"
+        " boot and can be deleted. To enlarge it, see 'onezone manual lvm#enlarge-a-group'"
     )
 
 

@@ -26,6 +26,7 @@ from oned.cli.programs.onezone.connecting import connect
 from oned.cli.programs.onezone.credentials import protect_credentials
 from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.keys import adopt_key
+from oned.cli.programs.onezone.manual import manual
 from oned.cli.programs.onezone.reclaim import reclaim
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.programs.onezone.standby import handover, promote
@@ -39,6 +40,7 @@ from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import always, zone_argument
 from oned.fitness import outlook
+from oned.manual import cite
 from oned.template import Template, Vector
 
 if TYPE_CHECKING:
@@ -54,7 +56,8 @@ BEST_SERVER = -1
 
 _SECRETS = """\
 Server {server} is no longer a member: the others refuse its certificate. Its disk still holds
-secrets. Erase it, or change them on the servers that stay (docs/how-to/replace-a-server.md):
+secrets. Erase it, or change them on the servers that stay
+(see {page}):
   keys of the servers, and of the CA if it was there
       oned pki rotate, three times
   key of the API's port
@@ -289,7 +292,7 @@ def server_del(session: Session, zoneid: str, serverid: str) -> None:
         "server deleted",
         lambda number: session.call("one.zone.delserver", number, server),
     )
-    echo(_SECRETS.format(server=serverid), err=True)
+    echo(_SECRETS.format(server=serverid, page=cite("replace-a-server")), err=True)
 
 
 @onezone.command("server-reset")
@@ -410,6 +413,7 @@ onezone.add_command(adopt_key)
 onezone.add_command(check)
 onezone.add_command(connect)
 onezone.add_command(federation)
+onezone.add_command(manual)
 onezone.add_command(clock_accept)
 onezone.add_command(reclaim)
 onezone.add_command(audit)

@@ -20,6 +20,7 @@ from oned.cli.programs.onezone import first_contact
 from oned.cli.terminal import echo
 from oned.cli.toolkit import zones
 from oned.cli.toolkit.resource import CommandError
+from oned.manual import cite
 
 
 @click.command(cls=ResourceCommand, name="connect")
@@ -84,7 +85,7 @@ def _other_clients(endpoint: str, authority: Path | None) -> str:
         ansible += f" REQUESTS_CA_BUNDLE={shlex.quote(str(authority))}"
     # No variable is exported: other programs would then trust this CA for every host.
     return (
-        "Other clients need a login (see docs/how-to/clients.md), and these settings:\n"
+        f"Other clients need a login (see {cite('clients')}), and these settings:\n"
         f"  pyone.OneServer({python})\n  {terraform} terraform ...\n"
         f"  {ansible} ansible-playbook ..."
     )

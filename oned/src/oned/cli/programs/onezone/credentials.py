@@ -13,14 +13,15 @@ from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import always, zone_argument
 from oned.constants import CREDENTIAL_MIGRATIONS
+from oned.manual import cite
 
 _STALL_SECONDS = 120
 """How long the command waits for a conversion that makes no progress."""
 
-_OLDER_COPIES = """\
+_OLDER_COPIES = f"""\
 Older backups, archives and MySQL binary logs still hold unsalted password hashes, and
 readable tokens, second factors, services' keys and console passwords. Take a new backup and
-delete those copies, or replace the credentials: see docs/how-to/protect-credentials.md.
+delete those copies, or replace the credentials: see {cite("protect-credentials")}.
 Keep a copy of one_key: without it, only passwords still work."""
 
 _OTHER_ZONES = """\

@@ -25,6 +25,7 @@ from oned.cli import authorities
 from oned.cli.client import Client, ClientError, UntrustedError
 from oned.cli.toolkit.resource import CommandError
 from oned.constants import AUTHORITIES_PATH, RPC_PORT
+from oned.manual import cite
 
 TIMEOUT_SECONDS = 10.0
 ANSWER_BYTES = 2**20
@@ -40,7 +41,7 @@ _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END
 _WHERE = (
     "To see the fingerprint, run this on a server of the zone:\n"
     "  openssl x509 -in /etc/one/tls/ca.crt -noout -fingerprint -sha256\n"
-    "For Kubernetes, see docs/how-to/clients.md."
+    f"For Kubernetes, see {cite('clients')}."
 )
 
 
@@ -231,7 +232,7 @@ def _advice(endpoint: str, context: ssl.SSLContext, cause: BaseException | None)
         return (
             f"The zone's certificate does not name {url.hostname}. Connect to one of its names:"
             f" {', '.join(_names(endpoint, context)[:NAMES_SHOWN]) or 'unknown'}. To add one, see"
-            " docs/how-to/tls.md."
+            f" {cite('tls')}."
         )
     if code in _DATE_CODES:
         return (
@@ -242,7 +243,7 @@ def _advice(endpoint: str, context: ssl.SSLContext, cause: BaseException | None)
     if getattr(cause, "reason", None) in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
         return (
             f"{url.netloc} does not serve HTTPS. If this is the zone's API, enable HTTPS there"
-            f" (docs/how-to/tls.md), or accept clear text: onezone connect http://{url.netloc}"
+            f" ({cite('tls')}), or accept clear text: onezone connect http://{url.netloc}"
         )
     return ""
 

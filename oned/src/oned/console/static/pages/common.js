@@ -4,7 +4,7 @@ import { live } from "../connection.js";
 import { h } from "../dom.js";
 import { duration } from "../format.js";
 import { formButton } from "../forms.js";
-import { by, callout, empty, heading, link, list, listQuery, named } from "../widgets.js";
+import { by, callout, cited, empty, heading, link, list, listQuery, named } from "../widgets.js";
 
 export const go = (path) => (location.hash = `#/${path}`);
 
@@ -52,4 +52,4 @@ export const ownerFacts = (it) => ({
 
 export const factsCard = (...content) => h("div.card", { "data-key": "facts" }, content);
 
-export const trouble = (tone, title, text) => text && callout(tone, title, h("p.text", text));
+export const trouble = (tone, title, text) => text && callout(tone, title, h("p.text", cited(text)));

@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { moment } from "../format.js";
 import { submit } from "../forms.js";
-import { callout } from "../widgets.js";
+import { callout, cited } from "../widgets.js";
 
 /**
  * @typedef {{isRunning?: boolean, error?: string, notes?: string[], time?: number}} Check
@@ -41,6 +41,6 @@ export function checkResult({ has: { check } }, host) {
   let result;
   if (isRunning) result = callout("info", "Checking…", h("p", "This can take a minute."));
   else if (error) result = callout("bad", "The check could not run", h("p.text", error));
-  else result = callout(isClean ? "good" : "info", `Checked on ${moment(time)}`, isClean && h("p", "No problems found."), notes.map((note) => h("p.text", note)));
+  else result = callout(isClean ? "good" : "info", `Checked on ${moment(time)}`, isClean && h("p", "No problems found."), notes.map((note) => h("p.text", cited(note))));
   return h("div", { "data-key": "check", role: "status" }, result);
 }

@@ -1,0 +1,122 @@
+"""Finds the manual's pages by name or by words.
+
+A page's *path* is that of its file below docs/, without ``.md``, such as ``how-to/tls``. Any ending
+of a path is a *name* of the page, such as ``tls``, unless an earlier page has the same ending.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from functools import cache
+from pathlib import Path
+
+FOLDERS = {
+    "tutorial": "Tutorials",
+    "how-to": "Guides",
+    "runbooks": "Runbooks",
+    "explanation": "Explanations",
+    "reference": "Reference",
+}
+"""The folders that are installed, with their headings, in the order in which names are resolved."""
+
+CONTENTS = "README"
+"""The path of the table of contents."""
+
+_CODE = re.compile(r"^ *```.*?^ *```", re.DOTALL | re.MULTILINE)
+_HEADING = re.compile(r"^#+ (.*)", re.MULTILINE)
+_LINK = re.compile(r"\[([^]]*)\]\([^)]*\)")
+
+
+@cache
+def _files() -> dict[str, Path]:
+    """Map each page's path to its file. An editable installation reads those of the checkout."""
+    package = Path(__file__).parent
+    root = package / "docs"
+    if not root.is_dir():
+        root = package.parent.parent.parent.parent / "docs"
+    files = list(root.glob(f"{CONTENTS}.md"))
+    for folder in FOLDERS:
+        files += sorted((root / folder).rglob("*.md"), key=lambda file: (len(file.parts), file))
+    return {file.relative_to(root).as_posix().removesuffix(".md"): file for file in files}
+
+
+@cache
+def _names() -> dict[str, str]:
+    """Map each name, in lower case, to its page's path."""
+    names: dict[str, str] = {}
+    for path in _files():
+        parts = path.lower().split("/")
+        for start in range(len(parts)):
+            names.setdefault("/".join(parts[start:]), path)
+    return names
+
+
+def paths() -> list[str]:
+    """Return the paths of all pages."""
+    return list(_files())
+
+
+def find(name: str) -> str | None:
+    """Return the path of the page called ``name``, or None.
+
+    A file's name such as ``docs/how-to/tls.md`` is accepted too, as alerts and older releases use
+    that form.
+    """
+    return _names().get(name.lower().removeprefix("docs/").removesuffix(".md"))
+
+
+def short_name(path: str) -> str:
+    """Return the shortest name of a page."""
+    parts = path.split("/")
+    endings = ("/".join(parts[start:]) for start in reversed(range(len(parts))))
+    return next(name for name in endings if find(name) == path)
+
+
+def read(path: str) -> str:
+    """Return a page's Markdown."""
+    return _files()[path].read_text(encoding="utf-8")
+
+
+def anchors(headings: Iterable[str]) -> list[str]:
+    """Return the anchor that GitHub gives to each of a page's headings."""
+    repeats: Counter[str] = Counter()
+    result = []
+    for heading in headings:
+        slug = re.sub(r"[^\w\- ]", "", heading.strip().lower()).replace(" ", "-")
+        result.append(f"{slug}-{repeats[slug]}" if repeats[slug] else slug)
+        repeats[slug] += 1
+    return result
+
+
+def headings(path: str) -> dict[str, str]:
+    """Map the anchors of a page to its headings, the title first. This needs no parser."""
+    lines = _HEADING.findall(_CODE.sub("", read(path)))
+    texts = [_LINK.sub(r"\1", line).replace("`", "") for line in lines]
+    return dict(zip(anchors(texts), texts, strict=True))
+
+
+def search(words: Sequence[str]) -> list[tuple[str, str, str]]:
+    """Return (path, anchor, heading) of each page or section that has all ``words``.
+
+    A page matches by its path and title, and then has the anchor "". Otherwise its sections match
+    by their headings, together with those two. A word matches the beginning of a word, or any part
+    of a name such as OneZoneNoLeader. Without words, every page matches.
+    """
+    patterns = [
+        re.compile(rf"(?:(?<![^\W_])|(?<=[a-z])(?=[A-Z]))(?i:{re.escape(word)})") for word in words
+    ]
+    hits = []
+    for path in paths():
+        (_, title), *sections = headings(path).items() or [("", path)]
+        missing = [pattern for pattern in patterns if not pattern.search(f"{path} {title}")]
+        if not missing:
+            hits.append((path, "", title))
+            continue
+        hits += [
+            (path, anchor, heading)
+            for anchor, heading in sections
+            if all(pattern.search(heading) for pattern in missing)
+        ]
+    return hits
