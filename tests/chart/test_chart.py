@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from oned.telemetry import cloud_scrapes
-from onezone_operator import cli, naming
+from onezone_operator import cli, naming, rbac
 from onezone_operator.config import Allowed, Settings
 from tests.chart.rendering import CHART, ROOT, helm, needs_helm, render
 
@@ -59,12 +59,12 @@ def test_rules_are_the_operators(namespaces: list[str], expected: list[str | Non
     lease = roles.pop()
     assert lease["metadata"]["name"] == "here-onezone-operator-lease"
     known = json.dumps(lease["rules"]).replace("here-onezone-operator", naming.OPERATOR)
-    assert json.loads(known) == [dict(rule) for rule in naming.LEASE_RULES]
+    assert json.loads(known) == [dict(rule) for rule in rbac.LEASE_RULES]
     kind = "ClusterRole" if namespaces == ["*"] else "Role"
     assert {role["kind"] for role in roles} == {kind}
     assert [role["metadata"].get("namespace") for role in roles] == expected
     for role in roles:
-        assert role["rules"] == [dict(rule) for rule in naming.RBAC_RULES]
+        assert role["rules"] == [dict(rule) for rule in rbac.RBAC_RULES]
 
 
 @needs_helm
@@ -81,7 +81,7 @@ def test_rules_are_the_operators(namespaces: list[str], expected: list[str | Non
 )
 def test_reading_nodes(settings: list[str], is_granted: bool, is_read: bool):
     objects = render(*settings)
-    assert (list(naming.CLUSTER_RULES) in [role.get("rules") for role in objects]) == is_granted
+    assert (list(rbac.CLUSTER_RULES) in [role.get("rules") for role in objects]) == is_granted
     assert ("ONEZONE_READ_NODES" not in json.dumps(objects)) == is_read
 
 

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from onezone_operator import naming
+from onezone_operator import rbac
 from onezone_operator.kube.interface import KINDS
 from tests.chart.rendering import CHART, helm, needs_helm
 from tests.publishing import samples
@@ -33,7 +33,7 @@ def assert_all_is_granted(objects):
     bound = {(it["roleRef"]["kind"], it["roleRef"]["name"]) for it in objects if "roleRef" in it}
     roles = [it for it in objects if (it["kind"], it["metadata"]["name"]) in bound]
     granted = rights(rule for role in roles for rule in role["rules"])
-    needed = (*naming.RBAC_RULES, *naming.CLUSTER_RULES, *naming.VOLUME_RULES, *naming.LEASE_RULES)
+    needed = (*rbac.RBAC_RULES, *rbac.CLUSTER_RULES, *rbac.VOLUME_RULES, *rbac.LEASE_RULES)
     assert granted == rights(needed)
     assert {kind.plural for kind in KINDS.values()} <= {resource for _, resource, _ in granted}
 
@@ -76,5 +76,5 @@ def test_install_yaml_grants_what_any_field_of_a_spec_needs(tmp_path):
 )
 def test_the_right_to_keep_volumes(options, is_granted, is_confined):
     objects = template(*options)
-    assert (list(naming.VOLUME_RULES) in [role.get("rules") for role in objects]) == is_granted
+    assert (list(rbac.VOLUME_RULES) in [role.get("rules") for role in objects]) == is_granted
     assert (POLICY in {manifest["kind"] for manifest in objects}) == is_confined

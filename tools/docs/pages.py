@@ -19,7 +19,7 @@ from oned.cli import programs
 from oned.cli.server import main, onedb
 from oned.config import Environment, default_text, retention
 from onezone_operator import cli as operator_cli
-from onezone_operator import naming
+from onezone_operator import naming, rbac
 from onezone_operator.config import Settings
 from onezone_operator.models.tenant_roles import TENANT_RULES, Rule
 from onezone_operator.plugin import main as plugin
@@ -324,11 +324,11 @@ def build_rbac() -> str:
     parts = [
         "# RBAC permissions of the operator\n",
         "The chart grants this in each watched namespace (a Role) or everywhere (a ClusterRole).\n",
-        *_rule_table(naming.RBAC_RULES),
+        *_rule_table(rbac.RBAC_RULES),
         "\nEverywhere, with the chart's `rbac.readNodes`:\n",
-        *_rule_table(naming.CLUSTER_RULES),
+        *_rule_table(rbac.CLUSTER_RULES),
         "\nEverywhere, with the chart's `rbac.keepVolumes`:\n",
-        *_rule_table(naming.VOLUME_RULES),
+        *_rule_table(rbac.VOLUME_RULES),
         "\nIn each of the chart's `tenantNamespaces`, unless it has the ClusterRole above:\n",
         *_rule_table(TENANT_RULES["operator"]),
         "\nAlso everywhere, to [release a deleted one](../how-to/tenants.md#remove-a-tenant):\n",
@@ -336,7 +336,7 @@ def build_rbac() -> str:
         "\nIn its own namespace, for the Lease that decides which of its replicas is active:\n",
         "| API group | resources | names | verbs |\n|---|---|---|---|",
     ]
-    for rule in naming.LEASE_RULES:
+    for rule in rbac.LEASE_RULES:
         names = ", ".join(rule.get("resourceNames", ()))
         resources, verbs = ", ".join(rule["resources"]), ", ".join(rule["verbs"])
         parts.append(f"| {rule['apiGroups'][0]} | {resources} | {names} | {verbs} |")

@@ -12,7 +12,8 @@ shared by them:
 - ``compat``: the Python names of earlier releases.
 - ``config``: the operator's settings and allowlist.
 - ``errors``: the exceptions.
-- ``naming``: labels, annotations, object names and RBAC rules.
+- ``naming``: labels, annotations and object names.
+- ``rbac``: the rights that the operator needs.
 
 docs/reference/glossary.md defines the terms that users meet. Several packages share these:
 

@@ -12,7 +12,7 @@ from pydantic import ValidationError
 from onezone_operator.cli import main
 from onezone_operator.models.crd import DEFINITIONS, FILE_NAME, TASK, build_crd, render_crd
 from onezone_operator.models.onezone import OneZoneSpec
-from onezone_operator.naming import RBAC_RULES
+from onezone_operator.rbac import RBAC_RULES
 from tests.operator.support.schemas import schema, walk
 
 ROOT = Path(__file__).parents[3]

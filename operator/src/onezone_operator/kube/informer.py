@@ -52,7 +52,7 @@ WATCHED: Mapping[str, list[tuple[str, str]]] = {
     "ServiceAccount": _ZONES,
     "StatefulSet": _ZONES,
 }
-"""The watched kinds and their selectors. A new kind also needs a rule in ``naming.RBAC_RULES``."""
+"""The watched kinds and their selectors. A new kind also needs a rule in ``rbac.RBAC_RULES``."""
 
 WATCH_SECONDS = 90.0
 """The length of a watch. Its end proves that it was alive: a quiet kind gets no bookmarks."""
