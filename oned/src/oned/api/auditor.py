@@ -182,9 +182,11 @@ class Auditor:
         await self._changes.decide(store_notes, batch)
 
     async def report_gaps(self) -> None:
-        """Record that this server's auditing is off, or on again, unless the zone has that record.
+        """Update the zone's stored list of audit gaps, the periods in which auditing is off.
 
-        The leader also closes the gaps of former leaders and of deleted servers.
+        Open a gap for this server if its auditing is off, and close that gap if it is on again.
+        Nothing is written if the list is already right. The leader also closes the gaps that former
+        leaders and deleted servers have left open.
         """
         services = self._services
         database = self._database

@@ -217,11 +217,14 @@ class _Reader:
         values[name] = section.settings(**inner)
 
     def _value(self, item: Field[Any], label: str, text: str, line: int) -> Any:
-        """Parse and return a setting's value, and record any warnings.
+        """Parse ``text`` as the value of the setting ``item``, and return that value.
 
-        Some types tolerate certain invalid texts, and supply a value that is returned with a
-        warning. Other invalid text gives a lenient setting its default, or its safest value if it
-        decides what is kept. For other settings it raises ``ConfigError``.
+        If the text is invalid, the first of these cases applies:
+
+        - The setting's type has a fallback for that text: warn, and return the fallback.
+        - The setting is not lenient: raise ``ConfigError``.
+        - It is a retention setting: warn, and return the value that keeps the most data.
+        - Otherwise: warn, and return the default.
         """
         kind = item.metadata[METADATA].kind
         meant = self._as_meant(item, label, text, line)

@@ -1,6 +1,6 @@
 """Maps the names of the files in a sealed (encrypted) backup to the paths of a machine.
 
-A *name*, such as ``etc/oned.conf`` or ``ssh/config``, begins with a key of ``Layout.folders``.
+A name, such as ``etc/oned.conf`` or ``ssh/config``, begins with a key of ``Layout.folders``.
 """
 
 from __future__ import annotations

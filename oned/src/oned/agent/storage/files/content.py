@@ -178,8 +178,10 @@ class FileContent:
         return snapshot_files.path_of(self._path, number)
 
     def _scratch(self) -> str:
-        """Return a new temporary path, named like an unfinished copy to be deleted with the
-        disk.
+        """Return a new path for a temporary file beside the disk.
+
+        It has the same ``.part-`` suffix as an unfinished copy of the disk, so a file that is left
+        behind is deleted together with those copies.
         """
         return f"{self._path}.part-{self._attempt.unique_name()}"
 
