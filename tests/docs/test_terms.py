@@ -49,13 +49,13 @@ def repeated(occurrences: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
     return {text: where for text, where in places.items() if len(where) > 1}
 
 
-def test_no_term_is_defined_in_two_modules():
+def test_no_term_is_defined_in_two_modules() -> None:
     terms = terms_of_modules()
     assert ("draft", "oned/src/oned/__init__.py") in terms
     assert not repeated(terms), "define it in the package of its users, or qualify each meaning"
 
 
-def test_no_definition_is_repeated_without_its_asterisks():
+def test_no_definition_is_repeated_without_its_asterisks() -> None:
     definitions = [
         (sentence, path)
         for path, docstring in module_docstrings().items()
