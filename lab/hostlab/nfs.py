@@ -70,7 +70,7 @@ class Nfs:
         """Mount a new directory for a datastore on all hosts, as the manual says."""
         self.directory(datastore).mkdir(0o755)
         os.chown(self.directory(datastore), _ONEADMIN, _ONEADMIN)
-        names = {"/100": f"/{datastore}", "nas:": f"{self.address}:"}
+        names = {"id=0": f"id={datastore}", "nas:": f"{self.address}:"}
         for host in self._lab.hosts:
             full_hosts.follow(host, "nfs.md#Mount it", names)
 

@@ -19,7 +19,7 @@ DOCS = Path(__file__).resolve().parents[2] / "docs"
 MARKER = "<!-- runs in the demo -->\n"
 PAGES = {path.stem: text for path in DOCS.rglob("*.md") if MARKER in (text := path.read_text())}
 EXPECTED = {
-    "marketplaces": r"IMAGE\n +ID: ",
+    "publish-apps": r"IMAGE\n +ID: ",
     "quick-start": r"first +runn",
     "users-and-quotas": r"ann +shop +shop-1",
     "virtual-machines": r"new state is POWEROFF",
