@@ -28,6 +28,8 @@ contents:
   - {src: usr/bin/*, dst: /usr/bin/}
   - {src: usr/lib/one, dst: /usr/lib/one, type: tree}
   - {src: usr/share/one, dst: /usr/share/one, type: tree}
+  - {src: man/man1/*, dst: /usr/share/man/man1/}
+  - {src: man/man8/*, dst: /usr/share/man/man8/}
   - {src: units/*, dst: /usr/lib/systemd/system/}
   - {src: wants, dst: /usr/lib/systemd/system/opennebula.service.wants, type: tree}
   # Python and OpenSSL look for time zones and CAs below their own folder.

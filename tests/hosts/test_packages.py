@@ -39,7 +39,7 @@ class Manager:
 
 
 DPKG = Manager(
-    "dpkg -i /mnt/{}.deb",
+    "dpkg --path-include='/usr/share/man/*' -i /mnt/{}.deb",  # The lab's Debian excludes them.
     "dpkg --verify onezone",
     "dpkg --purge onezone",
     "cp $CA /usr/local/share/ca-certificates/zone.crt; update-ca-certificates",
@@ -90,6 +90,7 @@ def test_a_package_is_installed_used_upgraded_and_removed(
     assert machine.shell(manager.install.format(1)).count(HINT) == 1
     assert machine.shell("id -u oneadmin; stat -c %U:%a /var/lib/one") == "9869\noneadmin:750\n"
     assert server_process(machine) == 0
+    assert "poweroff" in machine.shell("zcat /usr/share/man/man1/onevm.1.gz")
     units = "cd /usr/lib/systemd/system; systemd-analyze verify opennebula*.[st]*[er] 2>&1 || true"
     assert not re.findall(r".*(?:Unknown|Failed to parse).*", machine.shell(units))
 
@@ -131,7 +132,7 @@ def test_the_rpm_declares_what_it_needs_and_owns_no_folder_of_the_system(
     assert "onezone" in machine.shell("rpm -i --test /mnt/1.rpm 2>&1 || true")
     assert machine.shell("rpm --checksig /mnt/1.rpm") == "/mnt/1.rpm: digests OK\n"
     paths = machine.shell("rpm -qlp /mnt/1.rpm").splitlines()
-    own = r"/usr/(bin/one.*|(lib|share)/one(/.*)?|lib/systemd/system/opennebula.*)"
+    own = r"/usr/((bin|share/man/man.)/one.*|(lib|share)/one(/.*)?|lib/systemd/system/opennebula.*)"
     assert [path for path in paths if not re.fullmatch(own, path)] == []
 
     # What the next test finds in the .deb holds for the .rpm too.
@@ -153,6 +154,9 @@ def test_the_files_suit_debian_11_and_need_no_compiling(built: Path, tmp_path: P
     assert ("GLIBC", "2.17") in used
     assert {it for it in used if tuple(map(int, it[1].split("."))) > limits[it[0]]} == set()
     assert "GLIBC_ABI" not in headers
+
+    pages = {it.name.partition(".")[0] for it in tmp_path.glob("usr/share/man/man[18]/*.gz")}
+    assert pages == {it.name for it in tmp_path.glob("usr/bin/*")}
 
     assert {it.stat().st_mode & 0o7777 for it in files} == {0o644, 0o755}
     sources = [it for it in files if it.suffix == ".py"]

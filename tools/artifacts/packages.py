@@ -18,7 +18,7 @@ from pathlib import Path
 from lab import goprograms
 from oned.config import default_text, for_member
 from tools import commands
-from tools.artifacts import interpreter, runtime, wheels
+from tools.artifacts import interpreter, man_pages, runtime, wheels
 from tools.artifacts.dist import DIST
 
 FORMATS = ("deb", "rpm")
@@ -69,6 +69,7 @@ def build(
         _install_python(root, python)
         for program, place in project["scripts"].items():
             _launcher(root / "usr/bin" / program, place)
+        man_pages.install(root / "man", project["scripts"])
         _install_units(root)
         _install_novnc(root / "usr/share/one/novnc")
         (root / "usr/share/one/oned.conf").write_text(settings())

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tools.commands import ROOT
 
-SHARED = ("confirmation.py",)
+SHARED = ("confirmation.py", "topics.py")
 
 
 def files() -> Iterator[tuple[Path, str]]:

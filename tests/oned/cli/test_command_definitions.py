@@ -44,7 +44,7 @@ GROUPS = {" ".join(path): it for path, it in ALL if isinstance(it, click.Group)}
 def test_help_lists_every_command(path):
     group = GROUPS[path]
     text = group.get_help(click.Context(group, info_name=path))
-    section = re.split(r"## COMMANDS|Commands:", text)[1]
+    section = re.split(r"## COMMANDS|[Cc]ommands:", text, maxsplit=1)[1]
     listed = re.findall(r"^(?:\* |  )(\w\S*)", section, re.MULTILINE)
     assert sorted(listed) == sorted(name for name, it in group.commands.items() if not it.hidden)
 

@@ -61,9 +61,11 @@ def test_the_zone_may_be_left_out_between_other_arguments(typed, front_end):
     assert last_call(front_end) == ("one.vdc.addhost", 5, 0, 7)
 
 
-def test_a_single_number_after_server_promote_is_the_zone(typed, front_end):
-    typed("onezone server-promote 1", 0)
-    assert last_call(front_end) == ("one.zone.transferleader", 1, -1)
+def test_a_single_number_after_server_promote_is_the_zone(typed, front_end, refusal):
+    typed("onezone server-promote 0", 0)
+    assert last_call(front_end) == ("one.zone.transferleader", 0, -1)
+    front_end.answers["one.zone.transferleader"] = refusal("Not this zone")
+    assert typed("onezone server-promote 1", 0).err.endswith("run: onezone server-promote 0 1\n")
 
 
 @pytest.mark.parametrize("line", ["server-del 0", "server-del z0", "rename 0"])

@@ -10,6 +10,7 @@ toolkit           builds and runs those clients
 declare           the columns, sections and commands from which they are declared
 client            the XML-RPC client
 command           usage texts, error messages and exit codes
+topics            groups the commands in ``--help`` by task, and gives them examples
 confirmation      the flag ``--confirm``, and the question that is asked without it
 authorities       finds and loads the CA certificates that the client trusts
 credentials       finds the user's login and the front-end's URL

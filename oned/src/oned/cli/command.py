@@ -18,6 +18,7 @@ import click
 from oned import __version__
 from oned.cli.lazy_commands import LazyCommands
 from oned.cli.terminal import drop_unwritable_output, echo, prepare_streams
+from oned.cli.topics import EVERYDAY, TopicGroup, example
 from oned.constants import OPENNEBULA_VERSION
 from oned.errors import OnedError
 
@@ -120,16 +121,18 @@ class ResourceCommand(click.Command):
     @property
     def usage(self) -> str:
         """The command's name and arguments."""
-        return _usage(self)
+        return usage_of(self)
 
     def get_help(self, ctx: click.Context) -> str:
-        """Return the command's help text: usage, description and options."""
+        """Return the command's help text: usage, description, example and options."""
         described = inspect.cleandoc(self.help or "").splitlines()
         lines = ["## USAGE", self.usage, *(f"        {line}".rstrip() for line in described)]
+        if line := example(ctx):
+            lines += ["", "## EXAMPLE", f"        {line}"]
         return "\n".join([*lines, "", *_options(self, ctx)])
 
 
-class ResourceGroup(click.Group):
+class ResourceGroup(TopicGroup):
     """A program whose subcommands act on one kind of resource."""
 
     command_class = ResourceCommand
@@ -147,7 +150,7 @@ class ResourceGroup(click.Group):
     @property
     def usage(self) -> str:
         """The usage line of a group that is nested in a program: ``NAME <command>``."""
-        return _usage(self)
+        return usage_of(self)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Look up a subcommand.
@@ -164,13 +167,16 @@ class ResourceGroup(click.Group):
         return super().get_command(ctx, cmd_name)
 
     def get_help(self, ctx: click.Context) -> str:
-        """Return the group's help text: synopsis, options, and each command with its arguments."""
+        """Return the group's help text: synopsis, options, and the commands by topic."""
         lines = ["## SYNOPSIS", "", f"{ctx.command_path} <command> [<args>] [<options>]", ""]
         lines += [*_options(self, ctx), "", "## COMMANDS", ""]
-        for name in self.list_commands(ctx):
-            lines += (
-                self.summaries[name] if name in self.summaries else summary(self.commands[name])
-            )
+        topics = self.topics()
+        for title, topic in topics.items():
+            if len(topics) > 1:
+                lines += [f"### {title}", ""]
+            for name, line in topic.items():
+                lines += self.summaries.get(name) or summary(self.commands[name])
+                lines += [f"        Example: {line}", ""] if title == EVERYDAY else [""]
         if missing := sorted(set(self.later) - set(self.commands)):
             names = f"Not supported yet: {', '.join(missing)}."
             lines += [textwrap.fill(names, 100, break_on_hyphens=False), ""]
@@ -182,7 +188,7 @@ def summary(command: click.Command) -> list[str]:
     if command.hidden:
         return []
     paragraph = inspect.cleandoc(command.help or "").partition("\n\n")[0]
-    return [f"* {_usage(command)}", *(f"        {line}" for line in paragraph.splitlines()), ""]
+    return [f"* {usage_of(command)}", *(f"        {line}" for line in paragraph.splitlines())]
 
 
 def _unsupported(ctx: click.Context, word: str) -> click.UsageError:
@@ -199,7 +205,7 @@ def _options(command: click.Command, ctx: click.Context) -> list[str]:
     return ["## OPTIONS", *lines] if lines else []
 
 
-def _usage(command: click.Command) -> str:
+def usage_of(command: click.Command) -> str:
     """Return the command's name and positional arguments, as one line of help."""
     if isinstance(command, click.Group):
         return f"{command.name} <command>"

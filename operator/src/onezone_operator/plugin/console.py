@@ -20,6 +20,7 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.plugin import completion, gather
 from onezone_operator.plugin.session import Login, login_from, login_options, run
+from onezone_operator.plugin.topics import ExampleCommand
 
 FAILURES_MAX = 60
 """Port-forwards in a row that may fail to start, once one has worked."""
@@ -29,7 +30,7 @@ RETRY_SECONDS = 0.5
 _LISTENING = re.compile(rb"Forwarding from 127\.0\.0\.1:(\d+)")
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option(
     "--port",

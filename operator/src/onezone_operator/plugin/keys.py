@@ -25,6 +25,7 @@ from onezone_operator.plugin.edits import edit, retried
 from onezone_operator.plugin.sealed_files import read_bundle
 from onezone_operator.plugin.sealing import read_key_file
 from onezone_operator.plugin.session import Login, login_from, login_options, now, run
+from onezone_operator.plugin.topics import ExampleCommand
 from onezone_operator.plugin.view import Facts
 from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.keys import find_lost_keys
@@ -103,7 +104,7 @@ _KEYS = {
 }
 
 
-@click.command("restore-keys")
+@click.command("restore-keys", cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option("--backup", type=_FILE, help="A sealed backup's file, for keys that no pod has.")
 @click.option("--recovery-key", type=_FILE, help="The file with that backup's recovery key.")

@@ -63,7 +63,7 @@ _CLEAR = "\x1b[H\x1b[2J"
 _HELP = {"help_option_names": ["-h", "--help"]}
 
 
-@click.group(cls=Commands, context_settings=_HELP)
+@click.group(cls=Commands, path="kubectl onezone", context_settings=_HELP)
 @click.version_option(None, "-V", "--version", package_name="onezone-operator")
 def main() -> None:
     """Inspect and manage OpenNebula zones on Kubernetes, whether the operator runs or not.

@@ -41,6 +41,7 @@ from onezone_operator.plugin.session import (
     rendered,
     run,
 )
+from onezone_operator.plugin.topics import ExampleCommand
 from onezone_operator.reconcile.servers.fencing import foresee_refusal
 from onezone_operator.reconcile.servers.fitness import RELEASED
 
@@ -91,7 +92,7 @@ def _impairments(_context: click.Context, _option: click.Parameter, text: str | 
     return sorted(names)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("server", required=False, shell_complete=completion.servers)
 @click.option(
@@ -128,14 +129,14 @@ def promote(
     run(call)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @_direct_option
 @_task_options
 def release(
     zone: str, *, direct: bool, wait: bool, seconds: float, output: str, **options: Any
 ) -> None:
-    """No longer keep a leader despite its impairments: it hands over if another is fitter."""
+    """Undo "promote --despite", so that an impaired leader may step down again."""
     login = login_from(options)
 
     async def call() -> int:
@@ -150,7 +151,7 @@ def release(
     run(call)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("server", shell_complete=completion.servers)
 @click.option("--keep-volume", is_flag=True, help="Keep the old PersistentVolume.")
@@ -175,7 +176,7 @@ def replace(
     run(call)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option(
     "--server",
@@ -206,7 +207,7 @@ def recover(
     run(call)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option(
     "--verify/--no-verify", default=True, help="Verify the backup by starting a server on it."
@@ -231,7 +232,7 @@ def backup(
     run(call)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option("--backup", help="Name of a OneZoneBackup.")
 @click.option("--location", help="URL of a backup's file, s3://… or file:///….")
@@ -311,7 +312,7 @@ def restore(
     run(call)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("server", shell_complete=completion.servers)
 @login_options
@@ -320,7 +321,7 @@ def fence(zone: str, server: str, **options: Any) -> None:
     _fence(zone, server, login_from(options), is_fenced=True)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("server", shell_complete=completion.servers)
 @login_options

@@ -21,6 +21,7 @@ from onezone_operator.models.zone_objects import Parameter
 from onezone_operator.plugin import completion, direct, gather
 from onezone_operator.plugin.confirmation import agrees, confirm_option
 from onezone_operator.plugin.session import Seconds, login_from, login_options, run
+from onezone_operator.plugin.topics import ExampleCommand
 from onezone_operator.plugin.view import Facts
 from onezone_operator.zone.objects import parse_document
 
@@ -28,7 +29,7 @@ POLL_SECONDS = 1.0
 _ID_MAX = 2**31 - 1
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option("--vm", metavar="ID", type=click.IntRange(0, _ID_MAX), help="Only this VM.")
 @confirm_option("Confirm without being asked.")
@@ -62,7 +63,7 @@ def reclaim(
     seconds: float,
     **options: Any,
 ) -> None:
-    """After a restore, take in the VMs and backups that differ from the database.
+    """After a restore, update the database to match the VMs and backups that really exist.
 
     It shows a preview, and asks on a terminal. No guest is stopped. It is safe to repeat. After a
     confirmation, it fails if something still differs, or if the zone still waits for a host. You

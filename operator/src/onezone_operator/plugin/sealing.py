@@ -22,12 +22,13 @@ from onezone_operator.plugin import completion, gather
 from onezone_operator.plugin.edits import MANAGER, edit, retried
 from onezone_operator.plugin.files import create_file, read_text, sync_file
 from onezone_operator.plugin.session import login_from, login_options, run
+from onezone_operator.plugin.topics import ExampleCommand
 from onezone_operator.reconcile.profile import CONDITION
 
 _FILE = click.Path(path_type=Path, dir_okay=False)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option("--new-key", type=_FILE, help="Create a recovery key, and write it to this new file.")
 @click.option("--recovery-key", type=_FILE, help="Use the recovery key in this file.")
@@ -97,7 +98,7 @@ def seal(
     run(call)
 
 
-@click.command("take-key")
+@click.command("take-key", cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("file", type=_FILE)
 @login_options

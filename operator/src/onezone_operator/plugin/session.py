@@ -26,6 +26,7 @@ from onezone_operator.errors import (
     Unavailable,
 )
 from onezone_operator.kube import KubeReader
+from onezone_operator.plugin.topics import TopicGroup
 
 EXIT_UNREAD = 3
 
@@ -81,7 +82,7 @@ class Seconds(click.FloatRange):
         return seconds
 
 
-class Commands(click.Group):
+class Commands(TopicGroup):
     """A group whose commands end with a message instead of a traceback."""
 
     def invoke(self, ctx: click.Context) -> Any:

@@ -19,13 +19,14 @@ from onezone_operator.plugin import completion, gather
 from onezone_operator.plugin.edits import MANAGER, edit, retried
 from onezone_operator.plugin.files import read_text
 from onezone_operator.plugin.session import login_from, login_options, run
+from onezone_operator.plugin.topics import ExampleCommand
 
 _ENTRY = re.compile(
     r"(@(cert-authority|revoked)\s+)?[^@\s]\S*\s+(ssh|ecdsa|sk)-\S+\s+AAAA[A-Za-z0-9+/]+=*(\s.*)?"
 )
 
 
-@click.command("ssh-key")
+@click.command("ssh-key", cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @login_options
 def ssh_key(zone: str, **options: Any) -> None:
@@ -48,7 +49,7 @@ def ssh_key(zone: str, **options: Any) -> None:
     run(call)
 
 
-@click.command("known-hosts")
+@click.command("known-hosts", cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option(
     "--add",

@@ -29,6 +29,7 @@ from onezone_operator.plugin.edits import MANAGER
 from onezone_operator.plugin.files import create_file
 from onezone_operator.plugin.follow import POLL_SECONDS
 from onezone_operator.plugin.session import Login, login_from, login_options, run
+from onezone_operator.plugin.topics import ExampleCommand
 from onezone_operator.resources.backup_job import build_backup_claim
 from onezone_operator.resources.transfer import build_transfer_pod
 
@@ -51,7 +52,7 @@ mv "$1.part" "$1"
 """Writes standard input to the file $1, if it has the SHA-256 $2."""
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.option("--backup", help="Name of a OneZoneBackup (default: the newest successful one).")
@@ -80,7 +81,7 @@ def download(zone: str, file: Path, *, backup: str | None, **options: Any) -> No
     run(call)
 
 
-@click.command()
+@click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, exists=True))
 @login_options

@@ -211,11 +211,13 @@ def commands(noun: str) -> tuple[Edit, ...]:
     """Return the commands ``quota``, ``batchquota`` and ``defaultquota`` for "user" or "group"."""
     kinds = tuple(f"{kind}_QUOTA" for kind in ("DATASTORE", "VM", "NETWORK", "IMAGE"))
     return (
-        Edit("quota", "Set limits of {one}.", kinds, _AND_DEFAULT),
-        Edit("batchquota", "Set limits of {plural}.", (), _AND_DEFAULT, On.EACH, method="quota"),
+        Edit("quota", "Set the quotas of {one}.", kinds, _AND_DEFAULT),
+        Edit(
+            "batchquota", "Set the quotas of {plural}.", (), _AND_DEFAULT, On.EACH, method="quota"
+        ),
         Edit(
             "defaultquota",
-            "Set the limits of all {plural} that have none of their own.",
+            "Set the default quotas, for all {plural} that have none of their own.",
             kinds,
             f"{_HELP}.",
             None,

@@ -46,7 +46,7 @@ PROGRAM = Program(
         ),
         Command(
             "commit",
-            "Have the hosts confirm the rules again. An update reaches them without this.",
+            "Send the rules to the hosts again. This is not needed after an update.",
             "committed",
             parameters=(Flag("-r", "--recover", "Leave VMs that are up to date as they are"),),
         ),

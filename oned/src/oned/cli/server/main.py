@@ -15,6 +15,7 @@ from oned.cli.confirmation import confirm_option
 from oned.cli.server import rotating
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
+from oned.cli.topics import TopicGroup
 from oned.config import (
     default_text,
     load_config,
@@ -55,7 +56,7 @@ config_option = click.option(
 )
 
 
-@click.group(context_settings=_HELP)
+@click.group(cls=TopicGroup, context_settings=_HELP)
 @click.version_option(None, "-V", "--version", message=version_text("oned"), package_name="oned")
 def oned() -> None:
     """OpenNebula front-end daemon, kept available by Raft."""
@@ -401,7 +402,7 @@ def move(addresses: tuple[str, ...], config_path: Path, peers: tuple[str, ...]) 
     moving.move(*settings(config_path), _default_ca(), addresses, peers)
 
 
-@oned.group("pki")
+@oned.group("pki", cls=TopicGroup, path="oned pki")
 def certificates() -> None:
     """Manage the CA and the certificates of a zone."""
 
@@ -588,7 +589,7 @@ def demo(directory: Path, zones: int, *, examples: bool) -> None:
     local_demo.run(directory, zones, examples=examples)
 
 
-@oned.group("zone")
+@oned.group("zone", cls=TopicGroup, path="oned zone")
 def zone() -> None:
     """Run a whole zone on this machine, for trials and tests."""
 
@@ -647,7 +648,7 @@ def zone_up(
 @zone.command("harden")
 @_directory_option
 def zone_harden(directory: Path) -> None:
-    """Give a zone a retention, sealed backups and protected credentials.
+    """Turn on sealed backups, protected credentials and the purging of old records.
 
     Its servers restart, one at a time. The recovery key is left in the directory, as recovery.key.
     Old records are then purged, and the protection of credentials cannot be undone.

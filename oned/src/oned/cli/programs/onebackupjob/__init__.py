@@ -67,7 +67,9 @@ PROGRAM = Program(
         UPDATE,
         RENAME,
         Command("backup", "Back up the VMs of {plural}.", "Starting Backups", schedules=True),
-        Command("cancel", "Cancel the backups of {plural} that wait or run.", "Backups canceled"),
+        Command(
+            "cancel", "Cancel the waiting and running backups of {plural}.", "Backups canceled"
+        ),
         Command("retry", "Repeat the failed backups of {plural}.", "Retrying backups"),
         Command(
             "priority",

@@ -71,7 +71,7 @@ PROGRAM = Program(
         ),
         Command(
             "deladmin",
-            "Take the administration of groups from a member.",
+            "Remove a user from the administrators of groups.",
             "admin deleted",
             parameters=(Argument("userid", of="user"),),
         ),

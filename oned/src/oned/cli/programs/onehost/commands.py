@@ -124,7 +124,7 @@ def forceupdate(session: Session, typed: inputs.Words) -> None:
 @connected
 @inputs.takes(Argument(_HOSTS.name), _NO_WAIT._replace(description="Do not wait for the VMs"))
 def flush(session: Session, typed: inputs.Words) -> None:
-    """Put hosts into maintenance: disable them, and move their VMs away.
+    """Drain hosts for maintenance: disable them, and move their VMs away.
 
     Progress goes to standard error. The exit code is 0 once the hosts are empty. The maintenance
     continues if you interrupt the command or the leader fails, until 'onehost enable' ends it.

@@ -52,7 +52,8 @@ def confirming(command: Callable[..., Any]) -> Callable[..., Any]:
     replace = click.option(
         "--replace", is_flag=True, help="Accept a changed host key, as after a reinstallation"
     )
-    return replace(confirm_option()(command))
+    confirmable: Callable[..., Any] = confirm_option()(command)
+    return replace(confirmable)
 
 
 @click.command("trust", cls=ResourceCommand)
@@ -65,7 +66,7 @@ def confirming(command: Callable[..., Any]) -> Callable[..., Any]:
 def trust(
     session: Session, hosts: Sequence[str], fingerprint: str | None, *, replace: bool, confirm: bool
 ) -> None:
-    """Make all servers know hosts' SSH keys, and let the hosts log in to each other.
+    """Trust hosts' SSH keys on all servers, and let the hosts log in to each other.
 
     This is the last step of 'onehost prepare', for a host that already accepts the zone's key. It
     needs no login to any host. It shows each host key, and asks. It can be repeated.

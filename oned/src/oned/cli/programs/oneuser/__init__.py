@@ -126,7 +126,7 @@ PROGRAM = Program(
         Command("chgrp", "Change the primary group of users.", "Group changed", parameters=_GROUP),
         Command(
             "move",
-            "Change the primary group of users, and move their objects in the former one along.",
+            "Change the primary group of users, and move their objects from the old group to it.",
             "moved",
             parameters=(
                 *_GROUP,
@@ -146,8 +146,16 @@ PROGRAM = Program(
         ),
         Command("addgroup", "Add users to a group.", "group added", parameters=_GROUP),
         Command("delgroup", "Remove users from a group.", "group deleted", parameters=_GROUP),
-        Command("enable", "Let users in again.", "enabled", parameters=(True,)),
-        Command("disable", "Refuse users.", "disabled", method="enable", parameters=(False,)),
+        Command(
+            "enable", "Enable users, so that they can log in again.", "enabled", parameters=(True,)
+        ),
+        Command(
+            "disable",
+            "Disable users, so that they cannot log in.",
+            "disabled",
+            method="enable",
+            parameters=(False,),
+        ),
         Command(
             "reset-second-factor",
             "Remove the second factors of users, also those of Sunstone.",

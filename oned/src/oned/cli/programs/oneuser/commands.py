@@ -135,7 +135,7 @@ def chauth(
 @argument("mask", required=False)
 @connected
 def umask(session: Session, identities: str, mask: str | None) -> None:
-    """Change the permissions that users' new objects do not get.
+    """Change users' umask, which restricts the permissions of new objects.
 
     Three octal digits, for owner, group and others. Without them, the default applies again:
         oneuser umask ann 137

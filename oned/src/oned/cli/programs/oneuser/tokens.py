@@ -104,7 +104,7 @@ def _creating(name: str) -> ResourceCommand:
         click.command(
             name,
             cls=ResourceCommand,
-            help="""Make a login token, and keep it in one_auth for the commands.
+            help="""Create a login token, and save it in one_auth for later commands.
 
             It is a password: mind who sees it. With a name, that user's password is asked for:
                 oneuser token-create --time 3600

@@ -58,7 +58,7 @@ COMMANDS = (
     ),
     Command(
         "restore",
-        "Give the disks of a VM that is powered off the content of a backup.",
+        "Restore the disks of a powered-off VM from a backup.",
         "Restoring VM from backup",
         On.ONE,
         parameters=(Argument("imageid", of="image"), INCREMENT, DISK_ID),

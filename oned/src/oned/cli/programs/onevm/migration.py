@@ -29,7 +29,11 @@ COMMANDS = (
         ),
     ),
     action("resched", "Let the scheduler move VMs to other hosts.", "setting resched flag"),
-    action("unresched", "Withdraw a resched that has not begun.", "clearing resched flag"),
+    action(
+        "unresched",
+        "Cancel a request of resched, unless the migration has begun.",
+        "clearing resched flag",
+    ),
     Command(
         "vmgroup-add",
         "Give VMs a role in a VM group.",

@@ -48,7 +48,7 @@ def list_system(session: Session, vmid: str) -> None:
 @argument("diskid")
 @connected
 def list_of_disk(session: Session, vmid: str, diskid: str) -> None:
-    """List the snapshots of a disk. The disk descends from the one with an arrow."""
+    """List the snapshots of a disk. An arrow marks the one that it is based on."""
     vm = session.document("one.vm.info", session.identify(Resource("vm"), vmid))
     if all(it.text != diskid for it in vm.iterfind("TEMPLATE/DISK/DISK_ID")):
         raise CommandError("VM disk does not exist")

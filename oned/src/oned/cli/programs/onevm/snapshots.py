@@ -107,7 +107,7 @@ COMMANDS = (
     ),
     Command(
         "snapshot-revert",
-        "Continue a running VM from a system snapshot. Its present state is lost.",
+        "Revert a running VM to a system snapshot. Its present state is lost.",
         "snapshot reverted",
         On.ONE,
         method="snapshotrevert",

@@ -236,8 +236,20 @@ PROGRAM = Program(
             "rm_ar",
             (RANGE_ID, Flag("", "--force", "Also if it has leases")),
         ),
-        Command("hold", "Keep an address from VMs.", "lease on hold", On.ONE, parameters=(_LEASE,)),
-        Command("release", "Free a held address.", "lease released", On.ONE, parameters=(_LEASE,)),
+        Command(
+            "hold",
+            "Put an address on hold, so that no VM gets it.",
+            "lease on hold",
+            On.ONE,
+            parameters=(_LEASE,),
+        ),
+        Command(
+            "release",
+            "Release an address that is on hold.",
+            "lease released",
+            On.ONE,
+            parameters=(_LEASE,),
+        ),
         Command(
             "recover",
             "Resolve an operation that failed or cannot finish.",

@@ -151,10 +151,12 @@ PROGRAM = Program(
         DELETE,
         UPDATE,
         RENAME,
-        Command("enable", "Let zones be changed again.", "enable zone", parameters=(True,)),
+        Command(
+            "enable", "Make read-only zones writable again.", "enable zone", parameters=(True,)
+        ),
         Command(
             "disable",
-            "Let zones only be read.",
+            "Make zones read-only.",
             "disable zone",
             method="enable",
             parameters=(False,),

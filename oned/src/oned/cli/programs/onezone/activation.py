@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from oned.cli.command import ResourceCommand
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
     from lxml.etree import _Element
 
 
-@click.command("activate")
+@click.command("activate", cls=ResourceCommand)
 @zone_argument()
 @click.option("--check", is_flag=True, help="Change nothing; in an active zone, show the progress")
 @click.option(

@@ -10,6 +10,7 @@ from typing import Any
 
 import click
 
+from oned.cli.command import ResourceCommand
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import USER
@@ -54,7 +55,7 @@ def _print_text(record: dict[str, Any]) -> None:
         echo("".join(char if char.isprintable() else ascii(char)[1:-1] for char in line))
 
 
-@click.command("audit")
+@click.command("audit", cls=ResourceCommand)
 @click.option("--by", metavar="USER", help="Only the calls of this user, by name or ID.")
 @click.option(
     "--object",
@@ -92,7 +93,7 @@ def audit(
     limit: int | None,
     as_text: bool = False,
 ) -> None:
-    """Print who did what, as one line of JSON for each record, in stored order.
+    """Print the audit log: who did what, as one line of JSON for each record.
 
     The group oneadmin sees all records. Other users see their own calls, and those about their
     objects and the groups that they administer. A name also finds deleted users and objects.

@@ -61,7 +61,7 @@ class _Result:
 def check(
     session: Session, zoneid: str | None, strict: bool, counts_all: bool, form: str | None
 ) -> None:
-    """List the zone's standing problems, with their remedies.
+    """Check the zone's health: list its current problems, and how to fix each.
 
     It changes nothing, and needs no leader. What could not be checked goes to standard error.
     The exit code is 1 if a problem concerns the next failover, 255 if the zone could not be

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from oned.cli.command import ResourceCommand
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE
@@ -11,7 +12,7 @@ from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import always, zone_argument
 
 
-@click.command("clock-accept")
+@click.command("clock-accept", cls=ResourceCommand)
 @zone_argument(is_harmless=always)
 @connected
 def clock_accept(session: Session, *, zoneid: str) -> None:

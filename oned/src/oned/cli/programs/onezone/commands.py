@@ -338,10 +338,26 @@ def server_promote(
     if despite:
         _require_keeping(session, zone)
     accepted = [despite] if despite else []
-    leader = session.call("one.zone.transferleader", zone, server, *accepted)
+    try:
+        leader = session.call("one.zone.transferleader", zone, server, *accepted)
+    except ApiError:
+        if serverid is None:
+            with suppress(ClientError):
+                _refuse_server_as_zone(session, zone)
+        raise
     echo(f"Server {leader} leads zone {zone}.")
     if despite:
         echo(f"It is kept despite {despite}, until: onezone server-release {zone}")
+
+
+def _refuse_server_as_zone(session: Session, number: int) -> None:
+    """Raise ``CommandError`` if no zone has this ID, because the user probably means a server."""
+    ids = [zone.findtext("ID") for zone in session.pool(ZONE)]
+    if ids and str(number) not in ids:
+        raise CommandError(
+            f"There is no zone {number}. To make server {number} the leader, give its name, or run:"
+            f" onezone server-promote {zones.answering(session) or 0} {number}"
+        )
 
 
 def _require_keeping(session: Session, zone: int) -> None:
@@ -363,7 +379,7 @@ def _require_keeping(session: Session, zone: int) -> None:
 @zone_argument()
 @connected
 def server_release(session: Session, zoneid: str) -> None:
-    """No longer keep the leader that "server-promote --despite" chose.
+    """Undo "server-promote --despite", so that an impaired leader may step down again.
 
     If it is still impaired, it hands over to a fitter server.
     """
@@ -377,10 +393,10 @@ def server_release(session: Session, zoneid: str) -> None:
 
 @onezone.command("level")
 @zone_argument(is_harmless=lambda given: given["held"] is None)
-@click.option("--hold/--release", "held", default=None, help="Keep the level, or no longer")
+@click.option("--hold/--release", "held", default=None, help="Hold the level, or let it rise again")
 @connected
 def level(session: Session, zoneid: str, held: bool | None) -> None:
-    """Show the level of this zone, or keep it while its servers are upgraded.
+    """Show the zone's feature level, or hold it during an upgrade to allow a downgrade.
 
     The level rises automatically once all servers are upgraded. That enables the new features, and
     rules out a downgrade. To be able to downgrade, hold the level first.

@@ -6,6 +6,7 @@ import time
 
 import click
 
+from oned.cli.command import ResourceCommand
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -29,7 +30,7 @@ The federation's other zones follow at their next contact. Repeat this command t
 for them."""
 
 
-@click.command("protect-credentials")
+@click.command("protect-credentials", cls=ResourceCommand)
 @zone_argument(is_harmless=always)
 @connected
 def protect_credentials(session: Session, *, zoneid: str) -> None:

@@ -72,7 +72,7 @@ _ORPHANS = Table(
 )
 
 
-@click.group("federation", cls=ResourceGroup)
+@click.group("federation", cls=ResourceGroup, path="onezone federation")
 def federation() -> None:
     """Share users, groups, ACL rules, VDCs and marketplaces with other zones."""
 
@@ -320,7 +320,7 @@ def _ago(seconds: str | None) -> str:
 @federation.command("leave")
 @connected
 def leave(session: Session) -> None:
-    """Make this zone stand alone. It keeps its ID, and a copy of the shared objects.
+    """Leave the federation. This zone keeps its ID, and a copy of the shared objects.
 
     A master can leave only as the last zone.
     """
@@ -331,7 +331,7 @@ def leave(session: Session) -> None:
 @argument("zoneid")
 @connected
 def expel(session: Session, zoneid: str) -> None:
-    """Remove a zone from the federation: its certificate opens nothing any more.
+    """Remove a zone from the federation, and stop accepting its certificate.
 
     It keeps what it has copied, including all password hashes and login tokens.
     """

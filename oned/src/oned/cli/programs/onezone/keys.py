@@ -7,6 +7,7 @@ from typing import BinaryIO
 
 import click
 
+from oned.cli.command import ResourceCommand
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -17,7 +18,7 @@ from oned.cli.toolkit.zone_argument import always, zone_argument
 _KEY_FILE_BYTES = 4096
 
 
-@click.command("adopt-key")
+@click.command("adopt-key", cls=ResourceCommand)
 @zone_argument(is_harmless=always)
 @click.option("--old", metavar="file", type=click.File("rb"), help="The former one_key, or -")
 @click.option("--lost", is_flag=True, help="The former one_key is lost, with what it encrypted")
@@ -41,7 +42,7 @@ def adopt_key(session: Session, *, zoneid: str, old: BinaryIO | None, lost: bool
     echo(f"Zone {zone} encrypts with its leader's file one_key.")
 
 
-@click.command("replace-key")
+@click.command("replace-key", cls=ResourceCommand)
 @click.option(
     "--wait",
     metavar="seconds",

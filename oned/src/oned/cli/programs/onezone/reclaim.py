@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from oned.cli.command import ResourceCommand
 from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 _ID_MAX = 2**31 - 1
 
 
-@click.command("reclaim")
+@click.command("reclaim", cls=ResourceCommand)
 @click.option("--vm", metavar="id", type=click.IntRange(0, _ID_MAX), help="Only this VM")
 @confirm_option()
 @click.option(
@@ -55,7 +56,7 @@ def reclaim(
     dismiss: bool,
     wait: int,
 ) -> None:
-    """After a restore, take in the VMs and backups that differ from the database.
+    """After a restore, update the database to match the VMs and backups that really exist.
 
     It shows a preview, and asks on a terminal. No guest is stopped. It is safe to repeat. After a
     confirmation, it fails if something still differs, or if the zone still waits for a host.

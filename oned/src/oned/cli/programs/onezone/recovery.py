@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from oned.cli.command import ResourceCommand
 from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import text
@@ -27,12 +28,12 @@ if TYPE_CHECKING:
 POLL_SECONDS = 0.1
 
 
-@click.command("resume")
+@click.command("resume", cls=ResourceCommand)
 @click.option("--roll-back", is_flag=True, help="Give all zones the accounts of the backup")
 @confirm_option()
 @connected
 def resume(session: Session, roll_back: bool, confirm: bool) -> None:
-    """Let a restored master go on, with the newest accounts that it can reach.
+    """Put a restored master back in service, with the newest accounts that any reachable zone has.
 
     The command first shows what will change, and asks. Expelled zones stay out in any case.
     """

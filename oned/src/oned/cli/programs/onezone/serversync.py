@@ -78,7 +78,7 @@ REACH_SECONDS = 60
 @click.option("--dry-run", is_flag=True, help="Only show what differs")
 @connected
 def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_run: bool) -> None:
-    """Give this server the configuration of another front-end of its zone.
+    """Copy the configuration files from another server of the zone to this one.
 
     SERVER is a host that root reaches by ssh without a password, as root or as oneadmin. Files of
     /etc/one that differ are replaced, and kept in /etc/one/backup-TIME; FEDERATION in oned.conf

@@ -6,6 +6,7 @@ import time
 
 import click
 
+from oned.cli.command import ResourceCommand
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -16,7 +17,7 @@ from oned.cli.toolkit.zone_argument import zone_argument
 FLUSH_SECONDS = 120
 
 
-@click.command("handover")
+@click.command("handover", cls=ResourceCommand)
 @zone_argument()
 @connected
 def handover(session: Session, *, zoneid: str) -> None:
@@ -37,7 +38,7 @@ def handover(session: Session, *, zoneid: str) -> None:
     echo(f"Zone {zone} is read-only and fully archived. On the standby: onezone promote {zone}")
 
 
-@click.command("promote")
+@click.command("promote", cls=ResourceCommand)
 @zone_argument()
 @click.option("--disaster", is_flag=True, help="The primary is lost: do without its handover")
 @click.option("--force", is_flag=True, help="Even if the primary is alive or the standby is behind")

@@ -27,7 +27,7 @@ from oned.cli.toolkit.session import Session
 )
 @connected
 def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
-    """Make a zone the target of the commands: write ~/.one/one_endpoint.
+    """Send later commands to another zone, by writing ~/.one/one_endpoint.
 
     ONE_XMLRPC outranks that file. If you have exported it, run: eval "$(onezone set ZONE --keep)"
     """

@@ -109,7 +109,7 @@ def write_backup(  # noqa: PLR0917 - an option each
     plain: bool,
     require_deposit: str | None,
 ) -> int:
-    """Write the content of the zone to a file.
+    """Back up the zone's database to a file or to S3.
 
     LOCATION is a path, file:///folder/name.bck or s3://bucket/folder/name.bck. S3 takes
     AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE

@@ -198,7 +198,7 @@ def restore_backup(
     history: str | None,
     **flags: bool,
 ) -> None:
-    """Bring a zone back on this server, from the newest of its database, archive and backups.
+    """Restore a zone on this server from a backup, or from the newest data that is left.
 
     It lists the sources that this machine knows, and LOCATION: a backup or, with --time, --index or
     --latest, an archive. Without LOCATION, it asks first. To go back in time, name the source, and

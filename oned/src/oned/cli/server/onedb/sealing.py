@@ -55,7 +55,7 @@ def seal(
     *,
     force: bool,
 ) -> None:
-    """Seal all further backups for a recovery key.
+    """Seal future backups: include the zone's keys, and encrypt them for a recovery key.
 
     A sealed backup is encrypted and signed, and also has the zone's keys, certificates, settings
     and hook scripts. With the recovery key, "onedb restore" turns it into a working server.
