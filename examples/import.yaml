@@ -1,5 +1,5 @@
 # A zone that starts from an existing OpenNebula's database. It stops after a dry run, until you approve the result:
-# see docs/how-to/move-from-opennebula.md.
+# see docs/how-to/move-to-kubernetes.md.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
 metadata:

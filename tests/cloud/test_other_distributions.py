@@ -146,7 +146,7 @@ def test_guests_work_behind_firewalld_as_the_guide_opens_it(cloud: Cloud, zone: 
     with firewalld(here, there):
         for host in (here, there):
             names = {"192.168.150.0": cloud.lab.address(0)}
-            full_hosts.follow(host, "../reference/host-setup.md#Open firewalld", names)
+            full_hosts.follow(host, "open-host-ports.md#Open firewalld", names)
         tenant = Tenant.create(cloud, zone, "alice", "192.0.2.10")
         settle(lambda: not reaches(tenant.first, tenant.second, 1))
         check_filters(tenant.first, tenant.second)

@@ -19,6 +19,8 @@ DOCS = Path(__file__).resolve().parents[2] / "docs"
 MARKER = "<!-- runs in the demo -->\n"
 PAGES = {path.stem: text for path in DOCS.rglob("*.md") if MARKER in (text := path.read_text())}
 EXPECTED = {
+    "attach-disks-and-nics": r"VM ID: ",
+    "cloud-init": r'(?s)SSH_PUBLIC_KEY="ssh-ed25519 .*USER_DATA="I2Nsb3VkLWNvbmZpZw',
     "publish-apps": r"IMAGE\n +ID: ",
     "quick-start": r"first +runn",
     "users-and-quotas": r"ann +shop +shop-1",

@@ -347,7 +347,7 @@ reasons:
     do: Nothing, or see the condition `Activated`.
   NotActivated:
     means: The imported or restored zone contacts no host, and runs no hook or scheduled action.
-    do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/move-from-opennebula.md#on-kubernetes) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
+    do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/move-to-kubernetes.md) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
   NotAllowed:
     means: The spec names something that the chart's value `allowed` does not list, or a [setting of pods](../how-to/pod-rules.md#what-is-always-refused) that is always refused.
     do: 'Let an administrator add the entry in the message, or remove it from the spec: [Install](../how-to/install.md#allow-images-secrets-and-buckets).'
