@@ -74,7 +74,10 @@ def vxlan(firewall: Firewall, uplink: Uplink) -> list[str]:
     if names != [_FIREWALLD]:
         return [fault]
     add = f"{_CHANGE} {_ZONE.format(quote(phydev))} --add"
-    fault += '. These commands open it to all sources: "Add a host" shows how to limit them'
+    fault += (
+        ". These commands open it to all sources:"
+        " 'onezone manual open-host-ports' shows how to limit them"
+    )
     return [f"{fault}. Run on the host: {add}-port {port}/udp && {add}-protocol igmp && {_RELOAD}"]
 
 

@@ -115,7 +115,7 @@ if [ -e /etc/debian_version ] && has apt-get; then
 elif has dnf; then
     manager=dnf
 else
-    fail 'This system has neither apt nor dnf. "Add a host" lists what to set up.'
+    fail "This system has neither apt nor dnf. 'onezone manual host-setup' lists what to set up."
 fi
 if has_user; then
     case $(getent passwd {USER}) in
