@@ -1,4 +1,4 @@
-"""Each term is defined once. A module's docstring defines a term by writing it as *term*."""
+"""Each term is defined once: in bold in the glossary, or as *term* in a module's docstring."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 DOCSTRING = re.compile(r'(?:#.*\n|\n)*r?"""(.*?)"""', re.DOTALL)
 CODE = re.compile(r"``.*?``")
 TERM = re.compile(r"(?<![*\w])\*([A-Za-z][^*]*)\*(?![*\w])")
+BOLD = re.compile(r"\*\*\[?([^]*]+)[^*]*\*\*")
 SENTENCE_END = re.compile(r"(?<=\.) (?:- )?")
 DEFINITION = re.compile(r"(An?|The|Its) .*\b(is|are) (an?|the|one) |To .* is to ")
 
@@ -64,3 +65,23 @@ def test_no_definition_is_repeated_without_its_asterisks() -> None:
     ]
     assert definitions
     assert not repeated(definitions)
+
+
+def terms_of_glossary() -> list[tuple[str, str]]:
+    """Return each term that the glossary sets in bold, with the number of its line."""
+    lines = (ROOT / "docs/reference/glossary.md").read_text().splitlines()
+    return [
+        (singular(term), f"glossary.md:{number}")
+        for number, line in enumerate(lines, 1)
+        for term in BOLD.findall(line)
+    ]
+
+
+def test_the_glossary_defines_each_term_once() -> None:
+    terms = terms_of_glossary()
+    assert "sealed backup" in dict(terms)
+    assert not repeated(terms), "give each meaning a qualified name"
+
+
+def test_no_module_defines_a_term_of_the_glossary() -> None:
+    assert not repeated([*terms_of_modules(), *dict(terms_of_glossary()).items()])

@@ -15,7 +15,6 @@ level. Each other term is defined in the package that uses it. Several packages 
 - An object's *body* is its stored XML.
 - A *memory checkpoint* is a file with a suspended guest's memory. A *backup checkpoint* is a dirty
   bitmap or snapshot that tracks a disk's changes since a backup.
-- An *uplink* connects a bridge to other hosts: PHYDEV itself, or a VLAN or VXLAN device on it.
 - To *adopt* an imported VM or image is to have a host take over the guest or files that OpenNebula
   has left.
 - The *roster* is the encrypted list of the zone's hosts, of which each hypervisor has a copy.

@@ -21,7 +21,6 @@ docs/reference/glossary.md defines the terms that users meet. Several packages s
   is its encrypted form, which the servers get in a Secret and add to their backups.
 - A *memo* is an annotation with part of a resource's status, because backup tools restore
   annotations but no status.
-- A *task* is a OneZoneTask, the resource that requests one operation on a zone.
 - The *route* is the leader Service's EndpointSlice, which sends clients to the leader.
 - A *noun* is an object type as the API's method names spell it, such as ``vn`` in ``one.vn.info``.
 - A *settings path* is ``NAME`` or ``VECTOR/ITEM`` in oned.conf.

@@ -13,7 +13,6 @@ Terms:
 - A *query* is a request that is safe to repeat, and so is not journaled.
 - The *leader token* identifies a leader by its Raft term and its zone's history, an ID that changes
   when the zone is restored. A host refuses leaders with an older token.
-- A *domain* is libvirt's name for a running VM.
 - A *block mirror* is libvirt's block copy job.
 - A *switch* is an Open vSwitch bridge.
 - An order is *closed* once the leader has declared it over.

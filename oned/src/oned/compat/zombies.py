@@ -1,6 +1,6 @@
 """The loop with which earlier releases protected zombies. No server runs it.
 
-A *zombie* is a running guest that a restored database lacks: see ``restored_guests``.
+Here, a zombie is a running guest that a restored database lacks: see ``restored_guests``.
 """
 
 from __future__ import annotations

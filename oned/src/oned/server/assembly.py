@@ -1,8 +1,7 @@
 """Composition root: wires the parts of one server, and starts and stops them in order.
 
-The *feed* passes applied row changes to subscribers. *Leader hooks* move the zone's address to the
-leader. The *revert check* verifies that the zone's data has not gone back in time, and starts and
-stops the leader's background work.
+The *feed* passes applied row changes to subscribers. The *revert check* verifies that the zone's
+data has not gone back in time, and starts and stops the leader's background work.
 """
 
 from __future__ import annotations

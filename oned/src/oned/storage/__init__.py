@@ -2,7 +2,7 @@
 
 Begin with ``store``, the only writer of the SQLite file. The storage of VMs' disks is not here.
 
-An *entry* of the Raft log holds SQL statements, and is *applied* by running them on the tables. The
+An entry of the Raft log holds SQL statements, and is applied by running them on the tables. The
 *log base* is the index before the log's first stored entry. A snapshot is a file with the
 replicated tables at one index. The *MySQL mirror* is an optional copy of those tables in MySQL.
 

@@ -1,6 +1,6 @@
 """Provides a server's logs, metrics, admin port, and notifications to systemd.
 
-The *admin port* is a read-only HTTP port for health checks, ``/status`` and Prometheus. *Cloud
+The admin port is a read-only HTTP port for health checks, ``/status`` and Prometheus. *Cloud
 metrics* are those of hosts, datastores and VMs. Begin with ``admin`` or ``logs``.
 
 - ``admin`` serves the port, and ``stand_in`` does so while a frozen disk blocks the event loop

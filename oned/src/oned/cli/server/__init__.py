@@ -1,7 +1,6 @@
 """The programs that run and administer a server: ``oned`` and ``onedb``.
 
-A *local zone* runs all servers of a zone on this machine, for trials and tests. Begin with
-``main``.
+Begin with ``main``.
 
 main          the commands of ``oned``
 bootstrapping ``bootstrap``; ``joining``, ``inviting`` and ``hardening`` are alike

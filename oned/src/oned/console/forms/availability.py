@@ -1,7 +1,4 @@
-"""Console forms that make VMs survive their host: fence devices and restart policies.
-
-A *fence device* lets another host power a failed host off. The *restart policy* is HA_POLICY.
-"""
+"""Console forms that make VMs survive their host: fence devices and restart policies."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Users, groups and their quotas as they are stored. Their methods are in ``oned.resources``.
 
-User and group *oneadmin* have ID 0, and every right. A user's *driver* is the way in which it
-authenticates. A *login token* replaces the password, and may restrict a session to one group.
+User and group oneadmin have ID 0, and every right. A user's *driver* is the way in which it
+authenticates. A login token replaces the password, and may restrict a session to one group.
 
 Begin reading at ``users`` and ``groups``.
 

@@ -2,8 +2,7 @@
 
 The rules compare a user before and after a change, just before it is stored. Most of them keep the
 user of a *provider* (LDAP or OpenID Connect) from obtaining a credential that would still work
-after the provider has dropped them. Other accounts are local. An *administrator* is a member of
-group oneadmin.
+after the provider has dropped them. Other accounts are local.
 
 With STRICT_TOKEN_EXPIRY, the same holds for a session from an expiring token, whatever its driver:
 it obtains no credential of its user that would still work after the token has expired.

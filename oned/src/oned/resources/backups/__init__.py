@@ -1,7 +1,7 @@
 """The methods that back up and restore VMs, and those of backup jobs.
 
-A backup is stored as an image. A *backup job* backs up a list of VMs. Begin with ``methods``. A
-VM's own part is in ``oned.resources.vms.backups``.
+A backup is stored as an image. Begin with ``methods``. A VM's own part is in
+``oned.resources.vms.backups``.
 
 - ``methods``: backs up a single VM, and restores a backup as a new template and images.
 - ``job_methods``, ``job_runs``: the API of backup jobs, and their runs.

@@ -3,7 +3,7 @@
 The cost of one plan does not depend on the number of hosts.
 
 The *needs* of a network or datastore are what it requires on a host, such as a bridge or a
-directory. A *storage host* creates a datastore's images, and need not be a hypervisor.
+directory. A storage host need not be a hypervisor.
 """
 
 from __future__ import annotations

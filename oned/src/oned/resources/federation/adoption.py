@@ -1,9 +1,9 @@
 """In the master: creates ("adopts") the users and groups that a newly joined zone offers.
 
-Each offered account is a *candidate*, whose *fate* says what to do with it. An adopted account gets
-no right that the master has not given: no login token, no ACL rule, no role in a group, and no
-membership in the group oneadmin. Its attribute ADOPTED holds an *adoption mark* that identifies the
-original account, so that a repeated offer creates no duplicate.
+Each offered account is an *adoption candidate*, whose *fate* says what to do with it. An adopted
+account gets no right that the master has not given: no login token, no ACL rule, no role in a
+group, and no membership in the group oneadmin. Its attribute ADOPTED holds an *adoption mark* that
+identifies the original account, so that a repeated offer creates no duplicate.
 """
 
 from __future__ import annotations

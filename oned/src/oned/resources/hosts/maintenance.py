@@ -1,4 +1,4 @@
-"""Stores the *maintenance* of a host: the leader empties it, and may later bring its VMs back.
+"""Stores the maintenance of a host: the leader empties it, and may later bring its VMs back.
 
 ``one.host.flush`` begins it, and enabling the host ends it. Each such request begins a new
 *maintenance round*, in which every VM gets one migration. ``oned.resources.vms.scheduler.emptying``

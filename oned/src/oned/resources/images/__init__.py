@@ -1,7 +1,7 @@
 """Images: the files or volumes in a datastore from which the disks of VMs are made.
 
-A *persistent* image keeps the changes of the one VM that uses it. Backups are images too. Servers
-never touch the data: they store an order for a storage host, and apply its result later.
+Backups are images too. Servers never touch the data: they store an order for a storage host, and
+apply its result later.
 
 - ``model``, ``methods``, ``attributes``: the stored object, its API and template. Begin here.
 - ``creation``, ``origins``, ``uploads``, ``urls``: new images, and where their data comes from.

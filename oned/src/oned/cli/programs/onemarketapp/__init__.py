@@ -1,7 +1,7 @@
 """Declares ``onemarketapp``, which manages apps: images and VM templates in a marketplace.
 
-To export an app is to create local images and a VM template from it (``exporting``). To *import* is
-the reverse (``publishing``). Continue with ``commands``, which adds these and ``download``.
+To export an app is to create local images and a VM template from it (``exporting``). To *import an
+app* is the reverse (``publishing``). Continue with ``commands``, which adds these and ``download``.
 """
 
 from __future__ import annotations

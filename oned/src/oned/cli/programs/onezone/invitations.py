@@ -1,7 +1,7 @@
 """Creates the invitations that ``onezone server-add`` and ``server-invite`` print.
 
-An *invitation* is a one-time token with which ``oned join`` on a new machine gets its certificate
-and settings from the server that has the zone's CA.
+With an invitation, which works once, ``oned join`` on a new machine gets its certificate and
+settings from the server that has the zone's CA.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A VM's NICs: their leases, their links to bridges, and their security groups.
 
-An *alias* is a further address of a NIC. Begin with ``nics``.
+Begin with ``nics``.
 
 nics          completes the NICs of a template, and takes their leases
 nic_links     bridge, VLAN and bandwidth settings
