@@ -2,9 +2,10 @@
 
 No API method is implemented here: those are in ``oned.resources``. Start reading at ``dispatcher``.
 
-Its first parameter is the *session*, usually ``user:password``, from which authentication derives
-the *caller*. An *XML-RPC fault* is an XML-RPC protocol error, while a *failure* is an error in
-OpenNebula's result array. Long requests and answers are handled in pieces, within a memory budget.
+A call's first parameter is the *session*, usually ``user:password``, from which authentication
+derives the *caller*. An *XML-RPC fault* is an XML-RPC protocol error, while a *failure* is an error
+in OpenNebula's result array. Long requests and answers are handled in pieces, within a memory
+budget.
 
 - ``server`` listens, routes by path, and shuts down.
 - ``http_calls`` handles the HTTP side of calls; ``bodies`` reads requests, and ``clients`` finds

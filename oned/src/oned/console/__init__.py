@@ -4,7 +4,8 @@ It has no rights of its own: each read and action passes the API's checks as the
 Start reading at ``routes``, then ``viewer``.
 
 A *page* is an open browser tab with its WebSocket. A *view* is a JSON document that a page
-subscribes to, and a *form* is a dialog that ends in an API call.
+subscribes to, and a *form* is a dialog that ends in an API call. A *viewer* is a logged-in user's
+access to the API.
 
 - ``routes`` has the HTTP paths, ``guards`` their cross-site checks, and ``assets`` serves files.
 - ``logins``, ``second_factors`` and ``sign_on`` log users in and out.

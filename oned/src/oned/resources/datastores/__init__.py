@@ -1,8 +1,7 @@
 """Datastores: the storage for images, backups and the disks of VMs. None is on a front-end.
 
-A *system* datastore holds the disks of VMs. The drivers DS_MAD and TM_MAD select a backend, such as
-files or Ceph. A *datastore bridge* is a host from BRIDGE_LIST, which creates and deletes the
-images.
+The drivers DS_MAD and TM_MAD select a backend, such as files or Ceph. A *datastore bridge* is a
+host from BRIDGE_LIST, which creates and deletes the images.
 
 - ``model``, ``methods``: the stored object and its API. Begin here.
 - ``attributes``: validates and completes the template.

@@ -2,9 +2,9 @@
 
 A *thin volume* is in a thin pool, and a *thick volume* is not. Hosts coordinate through LVM tags.
 These name the *volume owner* (its VM or image), the *volume holder* (the only host that may
-activate it for writing), and its epoch (a number that grows each time its VM is placed on a host).
-Changing a group's metadata needs the *group's lock*, which the leader grants. A *stand-in* is a
-placeholder device for a thin volume during a live migration.
+activate it for writing), and the epoch of its VM's placement. Changing a group's metadata needs the
+*group's lock*, which the leader grants. A *stand-in* is a placeholder device for a thin volume
+during a live migration.
 
 Begin reading at ``handle`` and ``holding``. ``activation`` and ``allocation`` build on them, and
 ``volume``, ``content`` and ``images`` on those. ``facet`` is the interface to LVM, and ``linux``

@@ -1,7 +1,6 @@
 """Adopts a VM imported from OpenNebula: adds the attributes that operations rely on.
 
-``vm.spec`` is the VM's TEMPLATE, and items are the key-value pairs of an attribute such as DISK. An
-*updated* DISK has the items that a current OpenNebula would write. ``view`` loads an image or a
+An *updated* DISK has the items that a current OpenNebula would write. ``view`` loads an image or a
 datastore by its ID.
 """
 

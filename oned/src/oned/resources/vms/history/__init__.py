@@ -1,6 +1,6 @@
 """Records a VM's history, accounting rows, log and ERROR attribute.
 
-A history record covers one stay of a VM on a host. Begin with ``transitions``.
+Begin with ``transitions``.
 
 transitions  opens history records, and writes the log, warnings and ERROR
 events       the start and end of operations in the log; ``lines`` reads them

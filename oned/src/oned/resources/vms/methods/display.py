@@ -1,9 +1,9 @@
 """Renders a VM for clients: in full, or in the short form that ``one.vmpool.info`` lists.
 
-A VM's body is its stored XML, with normalized values. Clients get these back as they wrote them, in
-their own spellings. Short forms and spellings are stored in rows beside the VM, so that reading
-parses nothing. A VM without these rows, below level 4 or before the data migration, is rendered
-from its body.
+A VM's body has normalized values. Clients get these back as they wrote them, in their own
+spellings. Short forms and spellings are stored in rows beside the VM, so that reading parses
+nothing. A VM without these rows, below level 4 or before the data migration, is rendered from its
+body.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Updates a restored database to match the VMs that differ on its hosts.
 
 ``oned.resources.zone.restores`` finds these differences. To reclaim a VM is to replace the
-database's version with the record's, in one Raft entry. That releases the leases, images, quotas
-and host capacity of the old version, and *books* (allocates) those of the new one. A preview runs
-the same code without committing.
+database's version with the one in its VM record, in one Raft entry. That releases the leases,
+images, quotas and host capacity of the old version, and *books* (allocates) those of the new one. A
+preview runs the same code without committing.
 
 Begin with ``decision``.
 
