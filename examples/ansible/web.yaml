@@ -1,4 +1,4 @@
-# Two VMs with their image, network and template. See docs/how-to/clients.md.
+# Two VMs with their image, network and template. See docs/how-to/terraform-and-ansible.md.
 # The modules read ONE_URL, ONE_USERNAME and ONE_PASSWORD. For HTTPS, name the CA that
 # 'onezone connect' has saved: REQUESTS_CA_BUNDLE=~/.one/trusted/HOST_2633/ca.crt
 - name: Run two web servers

@@ -1,4 +1,4 @@
-# Two VMs behind a security group. See docs/how-to/clients.md.
+# Two VMs behind a security group. See docs/how-to/terraform-and-ansible.md.
 terraform {
   required_providers {
     opennebula = { source = "OpenNebula/opennebula" }

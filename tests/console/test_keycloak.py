@@ -107,7 +107,7 @@ def admin(keycloak, demo, tmp_path_factory):
     admin.run(f"{login}\nkcadm.sh create realms -f realm.json\n{recipe}")
     for name in demo.zone.servers:
         with (demo.directory / name / "oned.conf").open("a") as file:
-            file.write(admin.read("Set it up"))
+            file.write(admin.read("On bare metal"))
     demo.start()
     admin.run(admin.read("Map groups"))
     yield admin

@@ -18,6 +18,9 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 MARKER = "<!-- runs in the demo -->\n"
 PAGES = {path.stem: text for path in DOCS.rglob("*.md") if MARKER in (text := path.read_text())}
+# These guides continue with the user and group that the first one creates.
+for sequel in ("permissions", "quotas", "api-tokens"):
+    PAGES["users-and-quotas"] += PAGES.pop(sequel)
 EXPECTED = {
     "attach-disks-and-nics": r"VM ID: ",
     "cloud-init": r'(?s)SSH_PUBLIC_KEY="ssh-ed25519 .*USER_DATA="I2Nsb3VkLWNvbmZpZw',

@@ -104,10 +104,10 @@ reasons:
     do: Nothing.
   ApiCertificateMissing:
     means: There is no usable certificate for HTTPS; the message says why.
-    do: 'Create the Secret that `tls.secretRef` names, or check cert-manager: [TLS](../how-to/tls.md).'
+    do: 'Create the Secret that `tls.secretRef` names, or check cert-manager: [TLS](../how-to/own-certificate.md#on-kubernetes).'
   ApiCertificateUnusable:
     means: The zone stays on HTTP, because the certificate is not valid now or does not name every server.
-    do: 'Replace the certificate: [TLS](../how-to/tls.md).'
+    do: 'Replace the certificate: [TLS](../how-to/own-certificate.md#on-kubernetes).'
   ArchiveFailing:
     means: The leader cannot read or write `spec.archive`.
     do: See [OneZoneArchiveFailing](../runbooks/OneZoneArchiveFailing.md).
@@ -119,7 +119,7 @@ reasons:
     do: Nothing.
   AuthorityExpired:
     means: The zone's CA expired before the operator could rotate it.
-    do: 'Check the date, then delete the Secret `<zone>-ca`: [TLS](../how-to/tls.md).'
+    do: 'Check the date, then delete the Secret `<zone>-ca`: [TLS](../how-to/renew-certificates.md#on-kubernetes).'
   BackupMissing:
     means: The OneZoneBackup in `spec.bootstrap.restore` does not exist, or has not succeeded.
     do: 'Check the name: `kubectl get onezonebackups`.'
@@ -149,7 +149,7 @@ reasons:
     do: Correct the clock that is wrong. See [Clocks](../explanation/clocks.md).
   ClientsLearnAuthority:
     means: 'The CA is being rotated: clients have time to load the new `ca.crt`.'
-    do: 'Update the clients: [TLS](../how-to/tls.md).'
+    do: 'Update the clients: [TLS](../how-to/renew-certificates.md#on-kubernetes).'
   CompanionNotReady:
     means: The pods of FireEdge or OneFlow are starting, or the leader has not told their credentials yet. OneFlow restarts after each election.
     do: Wait. The message names the pod and its state.
@@ -176,7 +176,7 @@ reasons:
     do: Nothing.
   EndpointUnusable:
     means: FireEdge cannot use the zone's `ENDPOINT`, or the API's certificate lacks the name that FireEdge or OneFlow calls.
-    do: The message has the command or field. See [Sunstone](../how-to/sunstone.md#the-zones-endpoint).
+    do: The message has the command or field. See [Sunstone](../reference/sunstone.md#the-zones-endpoint).
   ExpansionRefused:
     means: Kubernetes refuses to expand a volume.
     do: See [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
@@ -257,7 +257,7 @@ reasons:
     do: '[Upgrade all servers, and release `holdLevel`](../how-to/upgrade.md).'
   LoginRefused:
     means: The zone refuses oneadmin's password in the Secret.
-    do: "Correct the Secret, or [reset the password](../how-to/users-and-quotas.md#get-back-in-as-oneadmin)."
+    do: "Correct the Secret, or [reset the password](../how-to/passwords.md#reset-oneadmins-lost-password)."
   LoginUnconfirmed:
     means: The leader has not answered the operator's login.
     do: "If it lasts, check that the operator can reach port 2633 of the pods."
