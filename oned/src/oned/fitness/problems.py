@@ -293,7 +293,7 @@ CERTIFICATE = Problem(
     Subject.SERVER,
     "Its peer or API certificate has less than 30 days and a quarter of its lifetime left."
     " Critical below 7 days and a twelfth",
-    f"Run 'oned pki renew' there, or install a new certificate: see {cite('tls')}.",
+    f"Run 'oned pki renew' there, or install a new certificate: see {cite('renew-certificates')}.",
     runbook="OneZoneCertificateExpiring",
 )
 
@@ -409,7 +409,7 @@ AUTHORITY = Problem(
     Subject.ZONE,
     "The CA of a peer or API certificate has less than a year and a quarter of its lifetime"
     " left. Critical below 7 days and a twelfth",
-    f"Rotate the CA, since no certificate outlasts it: see {cite('tls')}.",
+    f"Rotate the CA, since no certificate outlasts it: see {cite('renew-certificates')}.",
 )
 
 ZONE_DISABLED = Problem(

@@ -21,7 +21,9 @@ JOIN_ADVICE = (
     " SERVER_ID' prints a new one."
 )
 
-ROTATE_ADVICE = f"Replace the CA with 'oned pki rotate' on its server: see {cite('tls')}."
+ROTATE_ADVICE = (
+    f"Replace the CA with 'oned pki rotate' on its server: see {cite('renew-certificates')}."
+)
 
 _DATE_CODES = (9, 10)
 """OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""

@@ -7,7 +7,7 @@ from onezone_operator.models.onezone import OneZone
 _REMEDIES = {
     "address": "Check that this server's pod reaches the API server, and may write EndpointSlices.",
     "api_port": "Check the NetworkPolicies and the network between the servers' pods.",
-    "certificate": "See the condition CertificatesReady, and 'onezone manual tls'.",
+    "certificate": "See the condition CertificatesReady, and 'onezone manual renew-certificates'.",
     "cpu": "Raise spec.resources, or relieve this server's node.",
     "database": "Raise spec.storage.size if the volume is full. If it is broken, run"
     " 'kubectl onezone replace {server}'.",
