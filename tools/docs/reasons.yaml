@@ -179,7 +179,7 @@ reasons:
     do: The message has the command or field. See [Sunstone](../reference/sunstone.md#the-zones-endpoint).
   ExpansionRefused:
     means: Kubernetes refuses to expand a volume.
-    do: See [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
+    do: See [Resize volumes](../how-to/expand-volumes.md).
   Failed:
     means: A task or backup failed; the message says why.
     do: Remove the cause, and create another one.
@@ -188,7 +188,7 @@ reasons:
     do: See [OneZoneBackupFailing](../runbooks/OneZoneBackupFailing.md).
   FenceRefused:
     means: Without this server the quorum would be lost.
-    do: 'Restore other servers first: [Fence a server](../how-to/replace-a-server.md#fence-a-server).'
+    do: 'Restore other servers first: [Fence a server](../how-to/fence-a-server.md).'
   FitnessUnknown:
     means: A server is unreachable, or its release reports no fitness. No other is impaired.
     do: Restore or upgrade the server that the message names.
@@ -200,7 +200,7 @@ reasons:
     do: Nothing.
   Growing:
     means: Volumes are being expanded.
-    do: If it lasts, see [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
+    do: If it lasts, see [Resize volumes](../how-to/expand-volumes.md).
   HandOverWaiting:
     means: The chosen server does not follow the leader yet.
     do: Nothing.
@@ -245,7 +245,7 @@ reasons:
     do: Run the command in the message.
   LeaderImpaired:
     means: The leader is impaired. The message says how, and why it does not hand over.
-    do: 'Follow the message: see [Impaired servers](../how-to/operate-on-kubernetes.md#impaired-servers).'
+    do: 'Follow the message: see [Impaired servers](kubernetes-rules.md#impaired-servers).'
   LeadsToLeader:
     means: The leader Service routes to the leader.
     do: Nothing.
@@ -349,7 +349,7 @@ reasons:
     means: The imported or restored zone contacts no host, and runs no hook or scheduled action.
     do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/move-to-kubernetes.md) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
   NotAllowed:
-    means: The spec names something that the chart's value `allowed` does not list, or a [setting of pods](../how-to/pod-rules.md#what-is-always-refused) that is always refused.
+    means: The spec names something that the chart's value `allowed` does not list, or a [setting of pods](kubernetes-rules.md#pods) that is always refused.
     do: 'Let an administrator add the entry in the message, or remove it from the spec: [Install](../how-to/install.md#allow-images-secrets-and-buckets).'
   NotBootstrapped:
     means: The zone has no database yet.
@@ -380,7 +380,7 @@ reasons:
     do: If it lasts, look at its `finalizers`.
   OlderStorageClass:
     means: Some volumes have another StorageClass.
-    do: See [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
+    do: See [Resize volumes](../how-to/expand-volumes.md).
   OlderTemplate:
     means: Some pods, or the StatefulSet, are not updated yet.
     do: See `status.plan`.
@@ -437,7 +437,7 @@ reasons:
     do: '`kubectl onezone status ZONE`, then `kubectl describe pod SERVER`: [Troubleshooting](../how-to/troubleshooting.md).'
   ServerNotStarting:
     means: The pod of a new server does not start, or any server has not started for ten minutes.
-    do: 'The message says why, for example `Unschedulable`: [Scale a zone](../how-to/operate-on-kubernetes.md#scale).'
+    do: 'The message says why, for example `Unschedulable`: [Scale a zone](../how-to/scale.md#on-kubernetes).'
   ServerStarting:
     means: A server is starting.
     do: Nothing.
@@ -446,7 +446,7 @@ reasons:
     do: '`kubectl onezone unfence ZONE SERVER` when you have finished.'
   ServersImpaired:
     means: The zone works, but a server would do badly as its next leader.
-    do: 'Follow the message: see [Impaired servers](../how-to/operate-on-kubernetes.md#impaired-servers).'
+    do: 'Follow the message: see [Impaired servers](kubernetes-rules.md#impaired-servers).'
   ServersNotReady:
     means: Some servers are not ready or do not vote.
     do: '`kubectl onezone status ZONE` shows which, and why.'
@@ -513,7 +513,7 @@ reasons:
     do: 'Upgrade in steps: [Upgrade](../how-to/upgrade.md#supported-upgrade-paths).'
   VolumeGrowing:
     means: A volume is being expanded.
-    do: If it lasts, see [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
+    do: If it lasts, see [Resize volumes](../how-to/expand-volumes.md).
   VolumeTerminating:
     means: An old volume is still being deleted.
     do: 'If it lasts, see which pod uses it: `kubectl describe pvc`.'

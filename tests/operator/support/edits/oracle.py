@@ -1,4 +1,4 @@
-"""Compares a zone's XML with the manifests, by the rules in docs/how-to/fixtures.md.
+"""Compares a zone's XML with the manifests, by docs/reference/fixture-rules.md.
 
 It uses none of the operator's code.
 """

@@ -45,7 +45,7 @@ from oned.storage.sealed import keys
 MARKER = ".bootstrap"
 _BEGUN = b"begun\n"
 _DONE = b"done\n"
-_START_OVER = f"To start over, see {cite('operate-on-bare-metal#uninstall')}"
+_START_OVER = f"To start over, see {cite('uninstall#on-bare-metal')}"
 _ANSWER_SECONDS = 15.0
 _POLL_SECONDS = 0.1
 
