@@ -181,7 +181,8 @@ def test_wrong_value_is_refused_with_line_and_allowed_values(text, expected):
 def test_syntax_error_names_file_and_line():
     assert complaint("PORT = 1\nRAFT = [ A ]") == (
         f"{PATH}: Parse error: syntax error, unexpected CBRACKET, expecting EQUAL "
-        "at line 2, columns 12:13"
+        "at line 2, columns 12:13. "
+        'Write a vector as NAME = [ A = "1", B = "2" ], and a list as NAME = "a,b"'
     )
 
 

@@ -97,7 +97,7 @@ def test_error_says_what_was_found_and_expected(text, message):
 
 
 def test_error_names_line_and_columns():
-    assert parse_error("A=1\nB = [ C=1\n  D=2 ]").endswith(" at line 3, columns 3:4")
+    assert " at line 3, columns 3:4. " in parse_error("A=1\nB = [ C=1\n  D=2 ]")
 
 
 def test_set_add_remove_and_copy():

@@ -9,6 +9,7 @@ Begin reading at ``model``.
 
 model         the class ``Template``, which is made of ``attributes``
 text, xml     parse and write the two forms; ``markup`` limits the size of untrusted XML
+hints         says what to type after a syntax error
 types         parse single values; ``ranks`` and ``user_inputs`` parse two special syntaxes
 schema        validates entire templates; ``warnings`` carries the resulting warnings to clients
 apps          builds templates from marketplace apps

@@ -99,4 +99,10 @@ def _number(values: Sequence[str] | None) -> float:
 
 def _unexpected(token: str) -> BadValue:
     """Build the error for an unexpected token. An empty one means the expression's end."""
-    return BadValue(f"arithmetic such as FREE_CPU - RUNNING_VMS (unexpected {token[:20] or 'end'})")
+    hint = "Join attributes and numbers with + - * /"
+    if not token:
+        hint = 'End with an attribute or a number, and give each "(" its ")"'
+    elif token in {"=", "<", ">", "!", "&", "|"}:
+        hint = "A condition belongs in the requirements, not in the rank"
+    found = token[:20] or "end"
+    return BadValue(f"arithmetic such as FREE_CPU - RUNNING_VMS (unexpected {found}). {hint}")

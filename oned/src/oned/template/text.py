@@ -17,6 +17,7 @@ from collections.abc import Iterable, Iterator
 
 from oned.errors import TemplateError
 from oned.printable import CONTROLS, printable
+from oned.template import hints
 from oned.template.attributes import (
     NAME,
     NAMES_MAX,
@@ -27,6 +28,7 @@ from oned.template.attributes import (
     normal_item_name,
     too_many_names,
 )
+from oned.template.hints import DOUBLE_QUOTES, SINGLE_QUOTES, USE_QUOTES, Mistake
 
 _INVISIBLE = "\u200b\u2060\ufeff"
 _SPACES = " \t\u00a0\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B))) + _INVISIBLE
@@ -52,15 +54,12 @@ _SIMPLE = re.compile(
 )
 """The usual assignment, read in one step: short, printable ASCII, and no escape or ``]``."""
 
-_SINGLE_QUOTES = "'\u2018\u2019\u201a\u201b\u2039\u203a"
-_DOUBLE_QUOTES = "\u201c\u201d\u201e\u201f\u00ab\u00bb\uff02"
 _OTHER_QUOTES = {
-    **dict.fromkeys(_SINGLE_QUOTES, re.compile(f"[{_SINGLE_QUOTES}]")),
-    **dict.fromkeys(_DOUBLE_QUOTES, re.compile(f'["{_DOUBLE_QUOTES}]')),
+    **dict.fromkeys(SINGLE_QUOTES, re.compile(f"[{SINGLE_QUOTES}]")),
+    **dict.fromkeys(DOUBLE_QUOTES, re.compile(f'["{DOUBLE_QUOTES}]')),
 }
 """Opening quotes and what closes each. Languages and word processors pair them differently."""
 
-_USE_QUOTES = 'put the value in straight double quotes (")'
 _TOKENS = {
     "EQUAL or EQUAL_EMPTY": "“=”",
     "EQUAL_EMPTY": "“=”",
@@ -75,17 +74,6 @@ _TOKENS = {
 }
 """The words of a ``reason`` for the tokens that OpenNebula's messages name."""
 _TOKEN_NAMES = re.compile(rf"\b(?:{'|'.join(_TOKENS)})\b")
-_HINTS = (
-    (
-        re.compile(rf"\A[{''.join(_OTHER_QUOTES)}]|[{_DOUBLE_QUOTES}] *(?:[\n,\]]|\Z)"),
-        f"A value has single or typographic quotes: {_USE_QUOTES}",
-    ),
-    (
-        re.compile(r'\\"[\s,\]]'),
-        'A backslash escapes the quote after it: write a final one as NAME:="C:\\\\dir\\\\"',
-    ),
-)
-"""Likely causes of a syntax error, by the source text of the value before it."""
 
 
 def assignment(name: str, value: str) -> str:
@@ -178,6 +166,8 @@ class _TextParser:
         self._notes = [] if notes is None else notes
         self._literal = literal
         self._last_value = slice(0, 0)
+        self._name_start = 0
+        self._vector_start = -1
         self._at = self._start = 0
         self._counted = (0, 1)
         self._names = 0
@@ -222,6 +212,7 @@ class _TextParser:
             return ""
         if not self._text.startswith("[", self._at):
             return self._plain_value(name, "STRING or OBRACKET", is_json=is_json)
+        self._vector_start = self._at
         self._at += 1
         self._skip_blanks()
         items: dict[str, str] = {}
@@ -233,6 +224,7 @@ class _TextParser:
                 self._at += 1
                 self._skip_blanks()
             self._vector_item(name, items, lines)
+        self._vector_start = -1
         self._at += 1
         return Vector(items, lines=lines)
 
@@ -296,7 +288,7 @@ class _TextParser:
                 f"# would cut off the value of {name}",
                 self._at,
                 self._at + 1,
-                f"Put a space before a comment, or {_USE_QUOTES}",
+                f"Put a space before a comment, or {USE_QUOTES}",
             )
         return bare[0].rstrip(_INVISIBLE)
 
@@ -310,7 +302,7 @@ class _TextParser:
         closing = _CLOSING_QUOTE.search(self._text, start)
         close = closing.start() if closing else self._text.rfind('"', start)
         if close == -1:
-            hint = _hint(self._text[self._at :])
+            hint = hints.of_unterminated(self._mistake(""))
             raise self._error("syntax error, unterminated string", self._at, start, hint)
         self._at = close + 1
         return self._text[start:close].replace('\\"', '"')
@@ -344,7 +336,7 @@ class _TextParser:
         self._names += 1
         if self._names > NAMES_MAX:
             raise too_many_names()
-        self._at = match.end()
+        self._name_start, self._at = match.span()
         return match.group()
 
     def _equal(self, expected: str) -> bool:
@@ -375,7 +367,12 @@ class _TextParser:
         """Build the syntax error for the token at the current position."""
         found, end = self._token()
         message = f"syntax error, unexpected {found}, expecting {expected}"
-        return self._error(message, self._at, end, _hint(self._text[self._last_value]))
+        return self._error(message, self._at, end, hints.of_template(self._mistake(expected)))
+
+    def _mistake(self, expected: str) -> Mistake:
+        """Describe the current position, from which ``hints`` guesses what the user meant."""
+        name = self._name_start if expected.startswith(("EQUAL", "STRING")) else self._at
+        return Mistake(self._text, self._at, expected, name, self._last_value, self._vector_start)
 
     def _token(self) -> tuple[str, int]:
         """Return a description of the next token for an error message, and its end offset."""
@@ -408,8 +405,3 @@ class _TextParser:
             f"Parse error: {message} at line {line}, columns {first}:{last}{advice}",
             reason=f"Line {line}, column {first}: {plain}{advice}",
         )
-
-
-def _hint(source: str) -> str:
-    """Return advice on a likely quoting mistake in a value's source text, or ""."""
-    return next((hint for pattern, hint in _HINTS if pattern.search(source)), "")

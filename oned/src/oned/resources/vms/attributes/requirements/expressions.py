@@ -17,6 +17,7 @@ from itertools import pairwise
 from typing import TypeAlias
 
 from oned.resources.vms.attributes.requirements.patterns import Budget, Pattern
+from oned.template import hints
 
 Attributes: TypeAlias = Mapping[str, Sequence[str]]
 Requirement: TypeAlias = Callable[[Attributes, Budget], bool]
@@ -50,9 +51,12 @@ def parse(text: str) -> Requirement:
         raise ExpressionError(f"more than {LENGTH_MAX} characters or {TOKENS_MAX} words")
     if not tokens:
         return lambda _attributes, _budget: True
-    requirement = _expression(tokens)
+    try:
+        requirement = _expression(tokens)
+    except ExpressionError as error:
+        raise ExpressionError(f"{error}. {hints.of_requirement(text)}") from None
     if tokens:
-        raise ExpressionError(f"unexpected {tokens[0]}")
+        raise ExpressionError(f"unexpected {tokens[0]}. {hints.of_requirement(text)}")
     return requirement
 
 
