@@ -5,8 +5,10 @@ from __future__ import annotations
 import json
 import time
 
+import pyone
 import pytest
 
+from oned.api.auditor import Auditor
 from oned.console.views import activity
 from oned.model.calls.draft import Draft
 from oned.resources.vms.history import transitions
@@ -112,7 +114,10 @@ async def test_a_failure_follows_its_call_and_is_no_text_of_the_owner(admin, one
     await fail(vm, "BOOT: The disk is missing")
     await fail(vm, "SAVE: No space left")
     await one("vm.update", hers, f'ERROR="{time.asctime(time.gmtime())}: forged"', 1)
-    failures = [(None, "Save: No space left", "web"), (None, "Boot: The disk is missing", "web")]
+    failures = [
+        (None, "Saving persistent disks to their images: No space left", "web"),
+        (None, "Booting the guest: The disk is missing", "web"),
+    ]
     assert await listed(admin, group="failed") == failures
     assert await listed(admin, id=vm) == [*failures, ("oneadmin", "Create", "web")]
     recent = (await admin.view(view="recent-activity"))["data"]
@@ -153,6 +158,7 @@ async def test_a_refused_form_names_the_kind_of_its_id(alice, one, monkeypatch, 
     [
         ("one.secgroup.allocate", "ALLOCATE", "A name is taken"),
         ("one.vn.allocate", "INTERNAL", "A name is taken"),
+        ("one.vm.backup", "INTERNAL", "A value is not valid"),
         ("one.vm.action", "ACTION", "state does not allow it"),
         ("one.vm.action", "AUTHORIZATION", "is locked"),
         ("one.vm.allocate", "AUTHORIZATION", "a right, or a quota"),
@@ -161,7 +167,20 @@ async def test_a_refused_form_names_the_kind_of_its_id(alice, one, monkeypatch, 
     ],
 )
 def test_a_refusal_says_what_its_code_tells(method, error, words):
-    assert words in activity._refusal(method, error)
+    assert words in activity._refusal(method, error, [])
+
+
+async def test_a_refusal_names_what_was_missing_and_does_not_blame_the_vm(admin, one, vm):
+    for datastore, text in ((-1, r"datastore Pool\. No datastore .* --datastore"), (99, "99")):
+        with pytest.raises(pyone.OneNoExistsException, match=text):
+            await one("vm.backup", vm, datastore, False)
+    await Auditor(admin.api.internals.dispatcher).store_notes()
+    rows = (await admin.view(view="activity", id=vm, group="refused"))["data"]["rows"]
+    assert [row["reason"] for row in rows] == [
+        "There was no datastore #99.",
+        "No datastore was chosen.",
+    ]
+    assert (await admin.view(view="vm", id=77))["error"] == "There is no virtual machine 77."
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
@@ -170,7 +189,9 @@ async def test_a_failure_stays_listed_after_the_error_is_cleared(admin, one, vm,
     await one("vm.update", vm, "A=b", 0)
     if has_ended:
         await one("vm.action", "terminate", vm)
-    assert await listed(admin, group="failed") == [(None, "Boot: The disk is missing", "web")]
+    assert await listed(admin, group="failed") == [
+        (None, "Booting the guest: The disk is missing", "web")
+    ]
     assert (await admin.view(view="recent-activity"))["data"]["failures"] == []
 
 
@@ -180,4 +201,4 @@ async def test_a_deleted_users_promotion_is_found_by_name(admin, one):
     await one("user.delete", uid)
     _, promotion, _ = (await admin.view(view="activity", search="carol"))["data"]["rows"]
     assert (promotion["user"], promotion["former_name"]) == ("oneadmin", "carol")
-    assert promotion["changes"][0].startswith(f"user carol ({uid}): became an administrator")
+    assert promotion["changes"][0].startswith(f'User "carol" (#{uid}): became an administrator')

@@ -157,10 +157,17 @@ async def test_flush_names_the_vms_that_cannot_move(admin, one, add_host):
 @pytest.mark.parametrize(
     ("stored", "shown"),
     [
-        (dated("BOOT: no /srv/MEMORY_x on NUMA: 1", 0), "Boot: no /srv/MEMORY_x on NUMA: 1"),
+        (
+            dated("BOOT: no /srv/MEMORY_x on NUMA: 1", 0),
+            "Booting the guest: no /srv/MEMORY_x on NUMA: 1",
+        ),
         (f"{dated('a', 0)} | {dated('DISK-RESIZE: b', 9)}", "a | Resize disk: b"),
         ("SCHED_ACTION: scheduled action 3 (resume) is late", "The scheduled “Start” is late"),
         ("Not enough CPU on hosts: 0; Not enough MEMORY on hosts: 1,2,...", None),
+        (
+            "poweroff by ann; order shutdown for kvm-1",
+            "Power off by ann; started shutting down the guest on kvm-1",
+        ),
         ("Migrate it without --live, or wait", "Migrate it with a pause, or wait"),
         ("x by POWEROFF; new state is POWEROFF", "x by POWEROFF; new state is “Powered off”"),
     ],

@@ -84,7 +84,7 @@ async def test_a_creation_lasts_until_the_vm_runs(zone, one, vm):
     assert await zone.ends("Create", id=vm) == [("queued", "", None)]
     await one("vm.deploy", vm, 0)
     zone.wait(2)
-    assert await zone.ends("Create", id=vm) == [("running", "Step: Prepare", None)]
+    assert await zone.ends("Create", id=vm) == [("running", "Preparing the disks", None)]
     await zone.finish()
     await one("vm.rename", vm, "shop")
     assert await zone.ends("Create", id=vm) == [("done", "", 2)]
@@ -106,7 +106,7 @@ async def test_a_failure_is_listed_once_and_outlasts_a_success_in_the_same_secon
     for outcome in ("failed", "done"):
         await one("vm.action", "reboot", vm)
         await zone.answer(outcome, running=True)
-    failure = ("failed", "Reboot: No luck", 0)
+    failure = ("failed", "Rebooting the guest: No luck", 0)
     assert await zone.ends("Reboot") == [failure, ("done", "", 0)]
     assert await zone.ends("Reboot", group="failed") == [failure]
     assert {row["result"] for row in await zone.rows()} == {"accepted", "failed"}  # for 0.5
@@ -156,7 +156,11 @@ async def test_another_server_follows_a_submit_without_the_audit_trail(zone, adm
     other = await serve()
     other.ticket = admin.ticket
     followed = (await other.view(view="submitted", search=key))["data"]["tasks"]
-    assert [brief(followed[key])] == await zone.ends("Reboot") == [("failed", "Reboot: No luck", 1)]
+    assert (
+        [brief(followed[key])]
+        == await zone.ends("Reboot")
+        == [("failed", "Rebooting the guest: No luck", 1)]
+    )
 
 
 async def test_an_images_tasks_outlast_it_and_are_hidden_from_others(zone, one, alice):

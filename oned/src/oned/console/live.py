@@ -41,7 +41,8 @@ from oned.console.views import (
 )
 from oned.console.views.base import Json, Query, Shared, View
 from oned.errors import StorageError
-from oned.model.calls.failures import NO_DATABASE, Failure
+from oned.model.calls import wording
+from oned.model.calls.failures import NO_DATABASE, Code, Failure
 from oned.raft.types import NO_SERVER, Role
 from oned.transactions.shares import Payer, Shares
 
@@ -320,6 +321,7 @@ async def _read(view: View) -> tuple[Json, Failure | None]:
     try:
         return {"data": await view.read()}, None
     except Failure as failure:
-        return {"error": failure.text}, failure
+        is_missing = failure.code is Code.NO_EXISTS
+        return {"error": wording.sentence(failure.reason) if is_missing else failure.text}, failure
     except StorageError:
         return {"error": NO_DATABASE}, None

@@ -12,6 +12,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 
 from oned.console import tasks
+from oned.model import work_phrases
 from oned.model.calls import wording
 from oned.model.vm_states import State
 
@@ -37,6 +38,7 @@ _DATE = re.compile(rf"{_PART}\w{{3}} (\w{{3}}) ([ \d]\d) (\d\d):(\d\d):(\d\d) (\
 """Matches the date prefix that ``failures.dated`` writes."""
 _ACTION = re.compile(rf"{_PART}([A-Z][A-Z_-]{{3,30}}): ")
 _SCHEDULED = re.compile(r"(?:^|SCHED_ACTION: )scheduled action \d+ \(([a-z-]+)\)")
+_REQUEST = re.compile(r"^[a-z-]{3,30}(?= by )")
 _USER = re.compile(r"User \[\d+\] (: )?")
 _BACKED_UP_VM = re.compile(r"(?<=a new backup) for VM \d+,")
 _HOST_IDS = re.compile(r" on hosts: \d+(?:,\d+)*(?:,\.\.\.)?(?=;|$)")
@@ -46,6 +48,8 @@ _STATE = re.compile(rf"(?:(?<= state )|(?<= state is ))(?:{'|'.join(State.__memb
 def plain(message: str) -> str:
     """Return a stored message without its date, in the console's words, and cut if it is long."""
     text = _DATE.sub("", message[:LENGTH_MAX]) + ("…" if len(message) > LENGTH_MAX else "")
+    text = work_phrases.readable(text)
+    text = _REQUEST.sub(lambda match: tasks.of_request(match[0]), text)
     text = _SCHEDULED.sub(lambda match: f"The scheduled “{tasks.of_operation(match[1])}”", text)
     text = _ACTION.sub(lambda match: f"{tasks.of_operation(match[1].lower())}: ", text)
     text = _STATE.sub(lambda match: f"“{wording.state(match[0])}”", _HOST_IDS.sub("", text))

@@ -144,12 +144,14 @@ _METHODS = {
     "zone.transferleader": "Transfer leadership",
 }
 
-_OPERATIONS = {
-    "await-upload": "Upload",
+OPERATIONS = {
+    "adopt": "Take over from OpenNebula",
     "backup": "Back up",
     "backup-discard": "Discard backup",
     "backup-restore": "Restore backup",
+    "delete": "Delete",
     "delete-db": "Delete",
+    "deploy": "Deploy",
     "deploy-stopped": "Start",
     "deploy-undeployed": "Start",
     "disk-attach": "Attach disk",
@@ -161,7 +163,10 @@ _OPERATIONS = {
     "disk-snapshot-revert": "Revert to disk snapshot",
     "exec": "Run command",
     "exec-cancel": "Cancel command",
+    "hold": "Hold",
+    "inspect": "Check the state",
     "live-migrate": "Migrate live",
+    "migrate": "Migrate",
     "network-update": "Apply network settings",
     "nic-attach": "Attach NIC",
     "nic-detach": "Detach NIC",
@@ -171,18 +176,34 @@ _OPERATIONS = {
     "poweroff": "Power off",
     "poweroff-hard": "Force off",
     "poweroff-saved": "Discard saved memory",
+    "reboot": "Reboot",
     "reboot-hard": "Reset",
+    "rebuild": "Recreate after a host failure",
+    "recreate": "Recreate",
+    "release": "Release",
+    "relocate": "Move off a failed host",
     "resched": "Move to another host",
+    "resize": "Resize",
+    "restart": "Restart",
+    "restore": "Start",
+    "resubmit": "Start",
     "resume": "Start",
+    "retire": "Clean up the former host",
     "snapshot-create": "Take system snapshot",
     "snapshot-delete": "Delete system snapshot",
     "snapshot-revert": "Revert to system snapshot",
+    "stop": "Stop",
+    "suspend": "Suspend",
+    "terminate": "Terminate",
     "terminate-hard": "Force terminate",
+    "undeploy": "Undeploy",
     "undeploy-hard": "Force undeploy",
     "undeploy-saved": "Discard saved memory",
     "unresched": "Keep on its host",
     "updateconf": "Change settings",
+    "wake": "Wake up",
 }
+"""Labels of the actions of ``one.vm.action``, and of every kind of operation."""
 
 _HOST_STATUSES = {0: "Enable", 1: "Disable", 2: "Take offline"}
 
@@ -192,7 +213,20 @@ def of_operation(name: str) -> str:
 
     An unlisted name is capitalized, with spaces for its dashes and underscores.
     """
-    return _OPERATIONS.get(name) or name.replace("-", " ").replace("_", " ").capitalize()
+    return OPERATIONS.get(name) or _spelled_out(name)
+
+
+def of_request(word: str) -> str:
+    """Return the label for the first word of a log line such as "poweroff by ann".
+
+    A word that is no action or operation, such as "created", is returned unchanged.
+    """
+    return OPERATIONS.get(word, word)
+
+
+def _spelled_out(name: str) -> str:
+    """Capitalize a name, and put spaces for its dashes and underscores."""
+    return name.replace("-", " ").replace("_", " ").capitalize()
 
 
 def of_call(method: str, parameters: Mapping[str, Any]) -> str:
@@ -208,4 +242,4 @@ def of_call(method: str, parameters: Mapping[str, Any]) -> str:
         return _HOST_STATUSES.get(parameters.get("status", -1), "Enable or disable")
     if verb == "enable":
         return {True: "Enable", False: "Disable"}.get(parameters.get(verb, ""), "Enable or disable")
-    return _METHODS.get(method) or _VERBS.get(verb) or of_operation(verb)
+    return _METHODS.get(method) or _VERBS.get(verb) or _spelled_out(verb)

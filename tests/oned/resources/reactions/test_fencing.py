@@ -35,7 +35,9 @@ def test_a_vm_moves_only_after_a_fence_agent_has_succeeded(zone):
     zone.answer("fence@b", "failed", message="wrong password")
     zone.evacuate()
     assert zone.where() == ("UNKNOWN", "a")
-    assert "fence on kvm-b: wrong password" in zone.call("host.info", A, False)
+    assert "Powering off a failed host from kvm-b: wrong password" in zone.call(
+        "host.info", A, False
+    )
     zone.advance()
     assert zone.run() == "fence@c"
     zone.evacuate()

@@ -27,6 +27,7 @@ from oned.cli.toolkit.retry import Servers
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.status_line import StatusLine
 from oned.model.calls.failures import FailureKind
+from oned.model.work_phrases import readable
 
 _FIRST_PAUSE_SECONDS = 0.1
 _ANSWER_SECONDS = 10
@@ -194,6 +195,7 @@ class _WaitingSession(Session):
         status, state, message = (
             outcome.findtext(tag, "") for tag in ("STATUS", "STATE", "MESSAGE")
         )
+        message = readable(message)
         if status == "open":
             outputs = self._read("one.vm.operations", request.oid).iterfind(
                 "OPERATION/ORDER/OUTPUT"

@@ -100,13 +100,15 @@ class _ChoosesVms(Form):
             Option(str(oid), labels.get(oid) or f"{names.of('vm', oid) or 'Unknown'} · #{oid}")
             for oid in dict.fromkeys((*self.job.vms, *labels, *self.joining))
         ]
-        hint = "To add older VMs, select them in the list of VMs, and choose Back up nightly."
+        hint = "VMs that are created later are not included until you add them."
+        if isinstance(listed, PartialOptions):
+            hint += " To add older VMs, select them in the list of VMs, and choose Back up nightly."
         return Field(
             "BACKUP_VMS",
             "VMs",
             VMS,
             VMS.format(self.job.vms),
-            hint if isinstance(listed, PartialOptions) else "",
+            hint,
             is_required=True,
             options=options,
             control="several",

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import islice
 
-from oned.console import tasks
+from oned.console import changes, tasks
 from oned.console.cache import Column
 from oned.console.names import Names, kinds
 from oned.console.search import parse_id
@@ -24,7 +24,6 @@ from oned.console.views.task_progress import TaskView
 from oned.model.accounts import users
 from oned.model.audit import comparing, describing, records, sentences
 from oned.model.audit.records import RECORDS
-from oned.model.calls import wording
 from oned.model.calls.failures import wrong_parameter
 from oned.model.pools import objects
 from oned.model.tables import series
@@ -56,17 +55,19 @@ _GROUPS = {
 """The condition of each filter on records."""
 _CREATED = {"one.template.instantiate": "vm", "one.vntemplate.instantiate": "vnet"}
 _NEW_VM = ("one.vm.allocate", "one.template.instantiate")
+_NAMING = (".allocate", ".clone", ".instantiate", ".rename", ".reserve", ".disksaveas")
+"""The endings of the methods that give an object a name."""
 _REFUSALS = {
     "AUTHENTICATION": "The password, token or code was not accepted.",
     "AUTHORIZATION": "The user lacks a right, a quota is used up, or the object is locked.",
     "LOCKED": "The object is locked.",
-    "NO_EXISTS": "The object does not exist.",
+    "NO_EXISTS": "Something that the request names does not exist.",
     "ACTION": "The object's state does not allow it, or a name or value was not accepted.",
     "RPC_API": "A value is not valid.",
-    **dict.fromkeys(
-        ("ALLOCATE", "INTERNAL"),
-        "A name is taken, a value is not valid, or something that it needs is not available.",
+    "ALLOCATE": (
+        "A name is taken, a value is not valid, or something that it needs is not available."
     ),
+    "INTERNAL": "A value is not valid, or something that it needs is not available.",
 }
 """Explanations by error code. They are broad, since a record has only the code."""
 _ALSO_ENDED = ("one.vmpool.info", -2, -1, -1, -2)
@@ -296,7 +297,7 @@ class RecentActivityView(Paced, ActivityView):
 
 def _summarized(record: Json) -> Json:
     """Return a record with a few sentences in place of its changes, which may be very long."""
-    texts = list(islice(sentences.of_changes(record), SENTENCES_MAX + 1))
+    texts = list(islice(changes.of_record(record), SENTENCES_MAX + 1))
     shown = [text[:SENTENCE_LENGTH_MAX] for text in texts[:SENTENCES_MAX]]
     if shown != texts:
         shown.append(f"… See all: onezone audit --text --after {record['id'] - 1} --limit 1")
@@ -305,8 +306,7 @@ def _summarized(record: Json) -> Json:
 
 def _object(names: Names, noun: str, oid: int) -> Json:
     """Return an object's type, display noun, ID and name. The name is None if it is not visible."""
-    word = wording.noun(kinds()[noun].word) if noun in kinds() else "ACL rule"
-    return {"type": noun, "noun": word, "id": oid, "name": names.of(noun, oid)}
+    return {"type": noun, "noun": changes.noun(noun), "id": oid, "name": names.of(noun, oid)}
 
 
 def _of_failure(names: Names, failure: Json) -> Json:
@@ -329,12 +329,39 @@ def _with_state(row: Json, state: TaskState) -> Json:
     return row | task_progress.shown(state) | {"result": result, "task": state.label or row["task"]}
 
 
-def _refusal(method: str, error: str) -> str:
-    """Return a general explanation of an audit record's error code, or "" if there is none."""
+def _missing(names: Names, record: Json) -> list[tuple[str, int]]:
+    """Return the type and ID of the objects for whose lack a record's call may have been refused.
+
+    These are the ones without a name, then or now. If there are none, they are the IDs of -1.
+    """
+    if record.get("error") != "NO_EXISTS":
+        return []
+    given = [(name.removesuffix("_id"), oid) for name, oid in record["parameters"].items()]
+    given = [(noun, oid) for noun, oid in given if noun in kinds() and isinstance(oid, int)]
+    known = {(it["type"], it["id"]): it.get("name") for it in record["objects"]}
+    nameless = [
+        subject
+        for subject in dict.fromkeys([*known, *given])
+        if subject[1] >= 0 and not (known.get(subject) or names.of(*subject))
+    ]
+    return nameless or [(noun, oid) for noun, oid in given if oid == -1]
+
+
+def _refusal(method: str, error: str, missing: list[tuple[str, int]]) -> str:
+    """Return a general explanation of an audit record's error code, or "" if there is none.
+
+    ``missing`` is the result of ``_missing``. It explains the refusal if it has just one object.
+    """
+    if len(missing) == 1:
+        noun, oid = missing[0]
+        word = changes.noun(noun)
+        return f"No {word} was chosen." if oid < 0 else f"There was no {word} #{oid}."
     if error == "AUTHORIZATION" and method.endswith(".info"):
         return "The user may not see it."
     if error == "AUTHORIZATION" and method.endswith(".allocate"):
         return "The user lacks a right, or a quota is used up."
+    if error == "INTERNAL" and method.endswith(_NAMING):
+        return _REFUSALS["ALLOCATE"]
     return _REFUSALS.get(error, "")
 
 
@@ -363,9 +390,9 @@ def _of_record(names: Names, time: int, record: Json) -> Json:
         "object": own and _object(names, *own),
         "former_name": own and former[own],
         "author": sentences.author(record),
-        "noun": wording.noun(kinds()[noun].word) if noun in kinds() else "",
+        "noun": changes.noun(noun) if noun in kinds() else "",
         "others": [shown for other in others if (shown := _object(names, *other))["name"]],
         "result": "refused" if error else "accepted",
-        "reason": _refusal(method, error),
+        "reason": _refusal(method, error, _missing(names, record)),
         **{field: record[field] for field in ("user", "via", "service", "address", "changes")},
     }

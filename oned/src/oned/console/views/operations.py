@@ -11,6 +11,7 @@ from lxml import etree
 from oned.console import peers, tasks
 from oned.console.views.base import Json, View, numbers, texts
 from oned.console.views.pools import POOLS
+from oned.model import work_phrases
 from oned.model.calls.access import numbers as sql_list
 from oned.model.calls.failures import Failure
 from oned.model.common.lists import Chosen
@@ -22,6 +23,17 @@ SHOWN = 50
 """How many objects of each kind are shown, lowest IDs first."""
 
 PROGRESS_SECONDS = 0.9
+
+_IMAGE_TASKS = {
+    "adopt-image": "Take over from OpenNebula",
+    **dict.fromkeys(("await-upload", "end-upload"), "Upload"),
+    "create": "Create",
+    "import": "Import",
+    **dict.fromkeys(("remove", "delete-backups"), "Delete"),
+    **dict.fromkeys(("store-backup", "merge-backups", "discard-backup"), "Back up"),
+    "restore-image": "Restore backup",
+}
+"""The label of an image's task, by the action of its order."""
 
 _SUBJECT = re.compile(r"(vm|image)-(\d+)")
 _PERCENT = re.compile(r"\b(\d{1,3})(?:\.\d+)? ?%")
@@ -103,9 +115,13 @@ class LocalOperationsView(View):
             if kind == "vm":
                 row |= texts(entry, kind="KIND", step="STEP", user="USER")
                 row |= {"has_failed": entry.findtext("FAILED") == "1"} | _order(entry.find("ORDER"))
+                doing = work_phrases.of_step(str(row["kind"]), str(row["step"]))
+                task = tasks.of_operation(str(row["kind"]))
             else:
                 row |= texts(entry, kind="ACTION", step="ACTION") | _order(entry)
-            yield row | {"task": tasks.of_operation(str(row["kind"]))}
+                doing = work_phrases.of_order(str(row["kind"]))
+                task = _IMAGE_TASKS.get(str(row["kind"]), "Change image")
+            yield row | {"task": task, "doing": work_phrases.capitalized(doing)}
 
 
 def _order(order: etree._Element | None) -> Json:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from functools import cached_property
 
-from oned.console import tasks as labels
 from oned.console.task_states import UNFINISHED, TaskState, TaskStates
 from oned.console.viewer import catch_up
 from oned.console.views.base import Json, Query, View
@@ -46,7 +45,8 @@ class TaskView(View):
         operations = await self._read_progress(busy) if busy else {}
         for position, state in enumerate(states):
             if state.busy in busy and (operation := operations.get(state.busy)):
-                text = operation.get("output") or f"Step: {labels.of_operation(operation['step'])}"
+                # A leader of an earlier release sends no phrase.
+                text = operation.get("output") or operation.get("doing", "")
                 states[position] = state._replace(reason=text, percent=operation.get("percent"))
         return states
 

@@ -15,6 +15,7 @@ from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
+from oned.model.work_phrases import capitalized
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms import lifecycle
 from oned.resources.vms.guest import tunnels
@@ -139,7 +140,8 @@ class VmView(_OfVm):
             "backups": len(vm.backups.images),
             "schedule": vm_parts.scheduled_actions(viewer, vm),
             "log": [
-                entry | {"message": messages.plain(entry["message"])} for entry in log_entries(log)
+                entry | {"message": capitalized(messages.plain(entry["message"]))}
+                for entry in log_entries(log)
             ],
             "log_entries": len(log),
         }

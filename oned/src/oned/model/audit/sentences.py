@@ -1,4 +1,4 @@
-"""Puts audit records into words, for ``onezone audit --text`` and the console.
+"""Puts audit records into words, for ``onezone audit --text``. The console uses some of them.
 
 The functions take a record as the API shows it. Their results contain users' text, unescaped.
 """
@@ -38,32 +38,37 @@ def of_changes(record: dict[str, Any]) -> Iterator[str]:
         yield f"{title(change)}: {'; '.join(_phrases(change))}"
 
 
+def of_administrator(change: dict[str, Any]) -> Iterator[str]:
+    """Yield a phrase if the change makes a user an administrator, or ends that."""
+    if change["type"] == "user":
+        for side, groups in change.get("values", {}).get("groups", {}).items():
+            if any(group["id"] == ONEADMIN for group in groups):
+                yield (
+                    "became an administrator" if side == "added" else "is no administrator any more"
+                )
+
+
 def _phrases(change: dict[str, Any]) -> Iterator[str]:
     """Yield what has happened to one object, beginning with what matters most."""
     values = change.get("values", {})
     if event := change.get("event"):
         yield event
-    if change["type"] == "user":
-        for side, groups in values.get("groups", {}).items():
-            if any(group["id"] == ONEADMIN for group in groups):
-                yield (
-                    "became an administrator" if side == "added" else "is no administrator any more"
-                )
+    yield from of_administrator(change)
     for name, sides in values.items():
         if "added" in sides or "removed" in sides:
             for side, members in sides.items():
-                yield f"{name} {side}: {', '.join(map(_text, members))}"
+                yield f"{name} {side}: {', '.join(map(text, members))}"
         elif event:
-            yield f"{name}: {_text(*sides.values())}"
+            yield f"{name}: {text(*sides.values())}"
         else:
-            old, new = (_text(sides[side]) if side in sides else _UNSET for side in ("old", "new"))
+            old, new = (text(sides[side]) if side in sides else _UNSET for side in ("old", "new"))
             yield f"{name}: {old} -> {new}"
     if (names := change.get("changed")) and not event:
         more = f" and {change['more']} more" if "more" in change else ""
         yield f"changed {', '.join(names)}{more}"
 
 
-def _text(value: object) -> str:
+def text(value: object) -> str:
     """Format a recorded value. A text is quoted, so that it cannot pass for another phrase."""
     if isinstance(value, dict):
         return title(value).partition(" ")[2]

@@ -175,14 +175,17 @@ def wrong_parameter(text: str, *, attribute: str = "", reason: str = "") -> Fail
     return Failure(Code.RPC_API, text, attribute=attribute, reason=reason)
 
 
-def not_found(word: str, oid: int) -> Failure:
+def not_found(word: str, oid: int, advice: str = "") -> Failure:
     """Build the NO_EXISTS failure for the object ``oid`` of the type ``word``, such as "image".
 
-    For the ID -1, the text says "Pool" instead of an ID.
+    For the ID -1, OpenNebula's text says "Pool" instead of an ID. ``advice`` then follows it, or
+    else a sentence that asks for the ID.
     """
-    where = "Pool" if oid == -1 else f"[{oid}]"
-    text = f"Error getting {word} {where}."
+    text = f"Error getting {word} [{oid}]."
     reason = f"There is no {word} {oid}"
+    if oid == -1:
+        reason = f"No {word} was chosen"
+        text = f"Error getting {word} Pool. {advice or f'{reason}: give its ID instead of -1'}"
     return Failure(Code.NO_EXISTS, text, oid, attribute=subjects.id_of(word), reason=reason)
 
 

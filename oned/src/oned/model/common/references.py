@@ -45,7 +45,8 @@ def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
     if oid is None:
         raise internal_error(
             f"User {uid} does not own {called} with name: {name[:NAME_LENGTH_MAX]} ."
-            f" Set {key}_UNAME or {key}_UID of owner in {vector}.",
+            f" Set {key}_UNAME or {key}_UID of owner in {vector}."
+            " If it should be this user's own, check the name.",
             attribute=key,
         )
     return oid

@@ -72,8 +72,9 @@ def _warn_of_omitted_mappings(call: Call, group: Group, old: Template) -> None:
 
 def _delete_blocker(call: Call, group: Group) -> str | None:
     """Return why a group cannot be deleted (it is built in or has users), or None."""
+    advice = "Move its users to other groups first."
     return system_stays(call, group) or (
-        f"Group {group.oid} is not empty." if group.users else None
+        f"Group {group.oid} is not empty. {advice}" if group.users else None
     )
 
 

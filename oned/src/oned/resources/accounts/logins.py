@@ -50,7 +50,7 @@ def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepare
     """
     known = users.by_name(call.reader, name)
     if known is None:
-        raise not_found(User.KIND.word, -1)
+        raise not_found(User.KIND.word, -1, "There is no user with this name")
     user = call.load_authorized(User, known.oid, Right.MANAGE)
     longest = TIME_MAX.get(user.driver)
     if longest is not None and (period > longest or period == users.NEVER):

@@ -45,7 +45,7 @@ _ORDER_LIKE = rows.search(
 def _in_use(call: Call, datastore: Datastore) -> str | None:
     """Return a message if a datastore holds images or a VM's disks, or None if it is empty."""
     if datastore.images:
-        return f"Datastore {datastore.oid} is not empty."
+        return f"Datastore {datastore.oid} is not empty. Delete its images first."
     if datastore.is_system:
         for (vm_id,) in call.reader.rows(*_PLACED(datastore.oid)):
             return f"Datastore {datastore.oid} has the disks of VM {vm_id}."

@@ -64,7 +64,9 @@ def _delete_blocker(call: Call, host: Host) -> str | None:
     if fence := fences.load(call.reader, host.oid):
         if any(job.has_orders for job in fence.jobs):
             return f"Can not remove a host while it is being fenced: see 'onehost show {host.oid}'"
-    return "Can not remove a host with running VMs" if host.share["RUNNING_VMS"] else None
+    if host.share["RUNNING_VMS"]:
+        return "Can not remove a host with running VMs. Flush the host first, to move them away"
+    return None
 
 
 def _cascade(draft: Draft, host: Host) -> None:

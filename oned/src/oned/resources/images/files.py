@@ -174,7 +174,10 @@ def delete_backup(draft: Draft, image: Image, *, force: bool = False) -> None:
 def _check_unused(image: Image, *, force: bool) -> None:
     """Refuse to delete an image that is in use, or that is locked unless ``force`` is set."""
     if image.vms:
-        raise action_error(f"Cannot delete image. There are {len(image.vms)} VMs using it.")
+        raise action_error(
+            f"Cannot delete image. There are {len(image.vms)} VMs using it."
+            " Terminate them, or detach their disks, first."
+        )
     if image.copies:
         raise action_error(
             f"Cannot delete image. There are {image.copies} active clone operations."

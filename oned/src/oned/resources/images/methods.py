@@ -111,9 +111,9 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
     if image.is_backup:
         raise internal_error(f"{refused}: it is a BACKUP.")
     if image.vms or image.copies:
+        reason = "A VM uses the image." if image.vms else "The image is being copied."
         raise internal_error(
-            f"{refused}: Image cannot be in state {image.state_name}.",
-            reason="A VM uses the image." if image.vms else "The image is being copied.",
+            f"{refused}: Image cannot be in state {image.state_name}. {reason}", reason=reason
         )
     if persistent and image.is_file:
         raise internal_error(

@@ -74,7 +74,8 @@ def _apply_update(draft: Draft, network: Network) -> None:
 def _delete_blocker(call: Call, network: Network) -> str | None:
     """Return why a network cannot be deleted (it has leases), or None."""
     is_used = any(StoredLeases(call, network.oid, each).highest() >= 0 for each in network.ranges)
-    return "Can not remove a virtual network with leases in use" if is_used else None
+    advice = "First detach the NICs that use it, release held addresses, and delete reservations"
+    return f"Can not remove a virtual network with leases in use. {advice}" if is_used else None
 
 
 def _cascade(draft: Draft, network: Network) -> None:

@@ -8,6 +8,7 @@ with the help of the toolkit's ``retry`` and ``status_line``.
 from __future__ import annotations
 
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from oned.agent.protocol import disk_types
 from oned.cli.declare import ownership, snapshots
@@ -39,6 +40,9 @@ from oned.cli.declare.program import (
 from oned.cli.declare.values import if_set, local_time, numbered, size, text
 from oned.cli.programs.oneimage import backups
 
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
 _STATE = numbered("STATE", "init rdy used disa lock err clon dele used lock lock")
 _TYPES = "OS, CDROM, DATABLOCK; KERNEL, RAMDISK, CONTEXT"
 _DISK_TYPES = " or ".join(it.name for it in disk_types.declared())
@@ -49,6 +53,13 @@ DATASTORE = Option("-d", "--datastore", "id|name", "Its datastore", of="datastor
 def _absolute(path: str) -> str:
     """Return a file path as an absolute path, and a URL unchanged."""
     return path if "://" in path else str(Path(path).absolute())
+
+
+def _doing(order: _Element) -> str:
+    """Return in plain words what a host does for an image's open order."""
+    from oned.model import work_phrases  # noqa: PLC0415 (only a busy image needs it)
+
+    return work_phrases.of_order(text("ACTION")(order))
 
 
 _ATTRIBUTES: dict[str, Option | Flag] = {
@@ -142,6 +153,7 @@ PROGRAM = Program(
         Section(
             "OPEN ORDER",
             (
+                ("DOING", _doing),
                 ("ACTION", text("ACTION")),
                 ("HOST", text("HOST")),
                 ("SINCE", local_time("SINCE")),

@@ -40,17 +40,19 @@ for _command in (
 def log(session: Session, vmid: str, form: str | None) -> None:
     """Show what happened to a virtual machine, oldest first.
 
-    The log is replicated, so it is the same after a failover.
+    The log is replicated, so it is the same after a failover. Scripts should read --json or --xml,
+    which have the stored wording.
     """
     # Imported late: help needs no XML parser.
     from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
+    from oned.model.work_phrases import readable  # noqa: PLC0415
 
     entries = session.document("one.vm.log", session.identify(Resource("vm"), vmid))
     if form:
         print_document(entries, form, lists=["ENTRY"])
         return
     for entry in entries:
-        message = (entry.findtext("MESSAGE") or "").rstrip().replace("\n", "\n    ")
+        message = readable(entry.findtext("MESSAGE") or "").rstrip().replace("\n", "\n    ")
         echo(f"{time.ctime(number(entry, 'TIME'))} [{entry.findtext('SEVERITY')}]: {message}")
 
 

@@ -39,6 +39,15 @@ def _step(operation: _Element) -> str:
     return text("STEP")(operation) + (" (failed: see onevm recover --help)" if has_failed else "")
 
 
+def _doing(entry: _Element) -> str:
+    """Return in plain words what an order, or the current step of an operation, does."""
+    from oned.model import work_phrases  # noqa: PLC0415 (only a busy VM needs it)
+
+    if entry.tag == "ORDER":
+        return work_phrases.of_order(text("ACTION")(entry))
+    return work_phrases.of_step(text("KIND")(entry), text("STEP")(entry))
+
+
 def _progress(operation: _Element) -> str | None:
     """Return the latest output line of each host that works on the operation, or None."""
     return "\n".join(line.text for line in operation.iterfind("ORDER/OUTPUT") if line.text) or None
@@ -67,6 +76,7 @@ SECTIONS = (
     Section(
         "OPEN ORDER {ID}",
         (
+            ("DOING", _doing),
             ("ACTION", text("ACTION")),
             # Scripts search this output for HOST, and expect one line.
             ("SENT TO", text("HOST")),
@@ -83,6 +93,7 @@ SECTIONS = (
         "OPEN OPERATION {ID}",
         (
             ("OPERATION", text("KIND")),
+            ("DOING", _doing),
             ("STEP", _step),
             ("REQUESTED BY", if_set("USER")),
             ("REQUESTED AT", local_time("SINCE")),

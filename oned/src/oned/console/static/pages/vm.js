@@ -9,7 +9,7 @@ import { drawKeys } from "../results.js";
 import { callout, facts, heading, link, mono, muted, state } from "../widgets.js";
 import { outlookQuery, vmAvailability } from "./availability.js";
 import { changeOwnerButton, go, offersForm } from "./common.js";
-import { progress } from "./operations.js";
+import { doing, progress } from "./operations.js";
 import { POWER_LABELS, powerMenu } from "./power.js";
 import { hostOf, labelLinks } from "./vms.js";
 
@@ -57,7 +57,7 @@ export function vmHeading(page, vm, open) {
       tab("/schedule", "Schedule", vm.schedule.filter((it) => it.is_pending).length), tab("/activity", "Activity"), tab("/screen", "Screen")),
     vm.error && callout("bad", "Last error", h("p.text", vm.error), vm.error_time > 0 && h("p", `${moment(vm.error_time)} · `, link(`vms/${vm.id}/activity`, "What led to it"))),
     vm.lock && callout("info", "This VM is locked", h("p", `${LOCKS[vm.lock] ?? LOCKS[1]} until it is unlocked.`), h("div.buttons", vmButton(vm, "Unlock", "unlock", { style: "small" }))),
-    open?.rows.map((it) => callout(it.has_failed ? "bad" : "info", `${it.has_failed ? "Failed" : "In progress"}: ${it.task}`, h("p", `Step “${words(it.step)}”`, it.host && ` on ${it.host}`), progress(it))),
+    open?.rows.map((it) => callout(it.has_failed ? "bad" : "info", `${it.has_failed ? "Failed" : "In progress"}: ${it.task}`, h("p", doing(it), it.host && ` on ${it.host}`), progress(it))),
   ];
 }
 

@@ -14,6 +14,7 @@ from collections.abc import Collection, Sequence
 
 from oned.agent.protocol import Result, Work
 from oned.fitness.clocks import is_future
+from oned.model import work_phrases
 from oned.model.calls import ordering
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -77,7 +78,9 @@ def leave_lost_executors(draft: Draft, fence: Fence, job: Job, silent: Collectio
             job.withdrawing.remove(oid)
             draft.delete(orders.ROWS, _name(fence.host_id, job.name, oid))
         elif oid in silent and fence.is_returning:
-            job.error = f"Host {oid} must confirm that it has dropped its order, or be fenced"
+            job.error = (
+                f"Host {oid} must confirm that it has dropped the request to fence, or be fenced"
+            )
 
 
 def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> None:
@@ -94,7 +97,7 @@ def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> N
     if not is_due or job.executor is not None or job.must_drain:
         return
     if not (free := [oid for oid in executors if oid not in job.withdrawing]):
-        job.error = f"{job.action}: No other host of the cluster answers"
+        job.error = f"{_doing(job)}: No other host of the cluster answers"
         return
     executor = call.load(Host, free[job.failures % len(free)])
     if not (executor.target and can_execute(executor, call.view(Host, fence.host_id))):
@@ -137,7 +140,7 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
         job.retry_at = draft.call.now + min(job.failures**2, RETRY_SECONDS_MAX)
         job.executor = None
         job.failures += 1
-        job.error = f"{job.action} on {sent.target.host}: {result['message']}"
+        job.error = f"{_doing(job)} from {sent.target.host}: {result['message']}"
     fences.save(draft, fence)
 
 
@@ -179,6 +182,11 @@ def _order(draft: Draft, fence: Fence, job: Job, target: orders.Target, work: Wo
         purpose=job.name,
     )._replace(host_id=job.executor)
     draft.put(orders.ROWS, row.row(_name(fence.host_id, job.name, job.executor)))
+
+
+def _doing(job: Job) -> str:
+    """Return the words with which a job's error begins, such as "Powering off a failed host"."""
+    return work_phrases.capitalized(work_phrases.of_order(job.action))
 
 
 def _name(host_id: int, job: str, executor: int) -> str:

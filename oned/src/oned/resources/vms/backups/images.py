@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import action_error, not_found
 from oned.model.common import usage
 from oned.model.pools import objects
 from oned.model.pools.reference_sets import REFERENCES
@@ -28,6 +28,11 @@ BACKUPS_MAX = 4096
 
 _MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split()  # noqa: SIM905
 
+_CHOOSE = (
+    "Name a backup datastore with --datastore: 'onedatastore list' shows them with the type bck."
+    " If there is none, an administrator must create one with TYPE = BACKUP_DS"
+)
+
 
 def datastore_of(call: Call, vm: Vm, oid: int) -> Datastore:
     """Load the datastore ``oid``, and raise ``Failure`` unless it is a backup datastore.
@@ -37,9 +42,12 @@ def datastore_of(call: Call, vm: Vm, oid: int) -> Datastore:
     if oid == -1 and vm.backups.is_incremental:
         chain = Image.load(call.reader, vm.backups.chain)
         oid = chain.datastore_id if chain else int(vm.backups.config.get("LAST_DATASTORE_ID", -1))
+    if oid == -1:
+        raise not_found(Datastore.KIND.word, oid, f"No datastore was chosen. {_CHOOSE}")
     datastore = call.load(Datastore, oid)
     if not datastore.is_backup:
-        raise action_error("Datastore needs to be of type BACKUP", attribute="DATASTORE_ID")
+        cause = "Datastore needs to be of type BACKUP"
+        raise action_error(f"{cause}. {_CHOOSE}", attribute="DATASTORE_ID", reason=cause)
     return datastore
 
 

@@ -18,7 +18,7 @@ from oned.resources.vms.storage import stored_files, volumes
 
 _TOO_LATE = (
     ". The VM already has a host. To choose the host yourself, create the VM with --hold, or let"
-    " the scheduler wait with SCHED_MAX_WND_TIME in oned.conf"
+    " the scheduler wait with SCHED_MAX_WND_TIME in oned.conf. To move it: onevm migrate"
 )
 
 

@@ -40,7 +40,7 @@ def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
     if vm.backups.job >= 0:
         raise internal_error(
             "Unable to start an individual backup for the Virtual Machine, it is part of Backup Job"
-            f" ID {vm.backups.job}"
+            f" ID {vm.backups.job}. Run that job, or remove the VM from it"
         )
     datastore = images.datastore_of(call, vm, datastore_id)
     call.authorize(needs(Right.USE, datastore, Datastore.KIND))
@@ -138,7 +138,7 @@ def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
     for warning in settings.fall_back(vm):
         transitions.log(draft, vm, "W", warning)
     if backup.datastore < 0 and not vm.backups.is_incremental:
-        raise action_error("The backup job has no DATASTORE_ID")
+        raise action_error("The backup job has no DATASTORE_ID. Set it to a backup datastore")
     with checks.within("DATASTORE_ID"):
         datastore = images.datastore_of(own, vm, backup.datastore)
     own.authorize(needs(Right.USE, datastore, Datastore.KIND))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.vm_states import State
 from oned.resources.vms.backups import settings as backups
@@ -42,8 +41,7 @@ class DetachDisk(Operation):
         full one if backups include this disk. Raises ``Failure`` if the disk does not exist or
         cannot be detached now.
         """
-        if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
-            raise action_error("VM disk does not exist", attribute="DISK_ID")
+        disk = devices.require_disk(run.vm, self.disk_id)
         volumes.check_saving(run.call, [disk])
         devices.mark(run.vm, "DISK", self.disk_id)
         run.split_record(_HISTORY_ACTION)

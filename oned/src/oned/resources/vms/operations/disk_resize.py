@@ -41,7 +41,11 @@ class ResizeDisk(DiskChange):
         disk = self.disk(run)
         self.former_mb = int(disk["SIZE"])
         if self.size_mb <= self.former_mb:
-            raise action_error("New disk size has to be greater than current one", attribute="SIZE")
+            raise action_error(
+                f"New disk size has to be greater than current one, which is {self.former_mb} MB."
+                " Give the new total size",
+                attribute="SIZE",
+            )
         if disks.is_read_only(disk):
             raise action_error("A CD-ROM or read-only disk cannot be resized", attribute="DISK_ID")
         if run.began_in is State.RUNNING and not checks.backend(run, disk).can_resize_live:

@@ -256,7 +256,6 @@ def _rename(call: Call, oid: int, disk_id: int, snapshot_id: int, name: str) -> 
 
 def _require_snapshot(vm: Vm, disk_id: int, snapshot_id: int) -> None:
     """Raise ``Failure`` unless the VM has this disk, and the disk has this snapshot."""
-    if devices.find(vm, "DISK", disk_id) is None:
-        raise action_error("VM disk does not exist", attribute="DISK_ID")
+    devices.require_disk(vm, disk_id)
     if snapshot_id not in records.tree(vm, disk_id).ids:
         raise action_error("Snapshot does not exist", attribute="SNAPSHOT_ID")

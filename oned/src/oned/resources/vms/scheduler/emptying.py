@@ -9,6 +9,7 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import NamedTuple
 
+from oned.model import work_phrases
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -101,7 +102,7 @@ def progress(call: Call, row: Maintenance, oid: int) -> Progress:
     if is_returning and call.view(Host, row.host_id).template.get("ERROR"):
         # A migration to a silent host would get that host fenced.
         return Progress(Standing.BUSY, "waiting for the host to answer")
-    error = vm.template.get("ERROR") or f"see: onevm log {oid}"
+    error = work_phrases.readable(vm.template.get("ERROR")) or f"see: onevm log {oid}"
     if _has_failed(run, row.host_id):
         return Progress(Standing.FAILED, f"{run.state.name}: {error}")
     if _is_busy(call, run, row, is_home=is_home):

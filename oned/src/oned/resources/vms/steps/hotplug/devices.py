@@ -41,6 +41,16 @@ def find(vm: Vm, name: Name, number: int) -> Vector | None:
     return next((it for it in vm.spec.vectors(name) if it[_id_key(name)] == str(number)), None)
 
 
+def require_disk(vm: Vm, disk_id: int) -> Vector:
+    """Return the disk that a user names, or raise a ``Failure`` that lists the VM's disks."""
+    if (disk := find(vm, "DISK", disk_id)) is None:
+        cause = "VM disk does not exist"
+        ids = ", ".join(other["DISK_ID"] for other in vm.spec.vectors("DISK"))
+        advice = f"The IDs of its disks are: {ids}" if ids else "The VM has no disks"
+        raise action_error(f"{cause}. {advice}", attribute="DISK_ID", reason=cause)
+    return disk
+
+
 def get(vm: Vm, name: Name, number: int) -> Vector:
     """Return the VM's device of kind ``name`` with the ID ``number``, which must exist."""
     device = find(vm, name, number)

@@ -47,7 +47,10 @@ def read_device(call: Call, vm: Vm, name: Name, given: TemplateArgument) -> dict
     call.warn(*attributes.validate(replace(vm, template=template, spec=Template()), Template()))
     device = template.vector(name)
     if device is None or len(template) != 1:
-        raise action_error(f"The template must contain one {name} attribute, and nothing else")
+        raise action_error(
+            f"The template must contain one {name} attribute, and nothing else."
+            f" Describe the device with the command's options, or as {name} = [ … ]"
+        )
     return dict(device)
 
 
@@ -60,8 +63,10 @@ def start(call: Call, oid: int, operation: Operation, refusal: str) -> int:
         vm = draft.edit(Vm, oid)
         if not lifecycle.accepts(draft, vm, operation):
             text = f"{refusal} VM {oid}, wrong state {vm.lifecycle_state.name}."
+            if vm.lifecycle_state not in (states := operation.KIND.begins_in):
+                text += f" It must be in the state {' or '.join(state.name for state in states)}."
             reason = wording.in_state(vm.lifecycle_state.name)
-            if operation.KIND.begins_in == (State.POWEROFF,):
+            if states == (State.POWEROFF,):
                 reason = "Power the VM off first"
             raise action_error(text, attribute="VM_ID", reason=reason)
         try:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.disks import ChangeDisk, Verb
-from oned.model.calls.failures import action_error
 from oned.resources.images.snapshot_tree import Tree
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -29,9 +28,7 @@ class DiskChange(Operation):
 
     def disk(self, run: Run) -> Vector:
         """Return the DISK that the operation changes, or raise ``Failure`` if it does not exist."""
-        if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
-            raise action_error("VM disk does not exist", attribute="DISK_ID")
-        return disk
+        return devices.require_disk(run.vm, self.disk_id)
 
     def tree(self, run: Run) -> Tree:
         """Return the tree of the disk's snapshots."""

@@ -1,0 +1,84 @@
+"""Puts the changes in an audit record into everyday words, for Activity.
+
+``onezone audit --text`` prints the same changes tersely, with the names that the record has. The
+results contain users' text, unescaped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from oned.console.names import kinds
+from oned.model.audit import sentences
+from oned.model.calls import wording
+from oned.model.work_phrases import capitalized
+
+_PRIVATE = {"new": "600"}
+"""The permissions of most new objects, which are not worth a mention."""
+_HOLDERS = ("owner", "group", "others")
+_RIGHTS = {4: "use", 2: "manage", 1: "administer"}
+_FACTS = {"driver": "login method", "admins": "administrators", "grantee": "granted to"}
+"""The words for facts whose names would not be understood."""
+
+
+def noun(name: str) -> str:
+    """Return the everyday word for a type in audit records, such as "network" for "vnet"."""
+    return wording.noun(kinds()[name].word) if name in kinds() else "ACL rule"
+
+
+def of_record(record: dict[str, Any]) -> Iterator[str]:
+    """Yield a sentence for each object that the call has changed."""
+    for change in record.get("changes", ()):
+        title = f"{capitalized(noun(change['type']))} {_text(change)}"
+        details = "; ".join(_phrases(change))
+        if event := change.get("event"):
+            title += f" was {event}"
+        yield f"{title}: {details}" if details else title
+
+
+def _phrases(change: dict[str, Any]) -> Iterator[str]:
+    """Yield what has changed in one object, beginning with what matters most."""
+    event = change.get("event")
+    yield from sentences.of_administrator(change)
+    for name, sides in change.get("values", {}).items():
+        # The names of template attributes are in upper case, and stay as users typed them.
+        label = _FACTS.get(name, name.replace("_", " ")) if name.islower() else name
+        show = _permissions if name == "permissions" else _text
+        if "added" in sides or "removed" in sides:
+            for side, members in sides.items():
+                yield f"{label} {side}: {', '.join(map(_text, members))}"
+        elif event:
+            if (name, sides) != ("permissions", _PRIVATE):
+                yield f"{label} {show(*sides.values())}"
+        elif "old" not in sides:
+            yield f"{label} set to {show(sides['new'])}"
+        elif "new" not in sides:
+            yield f"{label} removed, which was {show(sides['old'])}"
+        else:
+            yield f"{label} changed from {show(sides['old'])} to {show(sides['new'])}"
+    if (names := change.get("changed")) and not event:
+        more = f" and {change['more']} more" if "more" in change else ""
+        listed = (name.replace("_", " ") if name.islower() else name for name in names)
+        yield f"changed {', '.join(listed)}{more}"
+
+
+def _permissions(mode: object) -> str:
+    """Spell out octal permissions, such as "640 (owner: use, manage; group: use)"."""
+    if not (isinstance(mode, str) and mode.isdecimal()):
+        return _text(mode)
+    holders = []
+    for holder, digit in zip(_HOLDERS, mode, strict=False):
+        if rights := [word for bit, word in _RIGHTS.items() if int(digit) & bit]:
+            holders.append(f"{holder}: {', '.join(rights)}")
+    return f"{mode} ({'; '.join(holders) or 'no rights'})"
+
+
+def _text(value: object) -> str:
+    """Format a recorded value. A text is quoted, so that it cannot pass for another phrase."""
+    if isinstance(value, dict):
+        name = value.get("name")
+        return f"{sentences.text(name)} (#{value['id']})" if name else f"#{value['id']}"
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    return sentences.text(value)
