@@ -33,7 +33,7 @@ class Machine:
 
     def _start(self, program: str, *words: object, stderr: int | IO[str]) -> subprocess.Popen[str]:
         return subprocess.Popen(
-            [Path(sys.executable).with_name(program), *map(str, words)],
+            [Path(sys.executable).parent / program, *map(str, words)],
             env=self.variables(),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,

@@ -3,16 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import shutil
+import sys
 import time
 from contextlib import AbstractAsyncContextManager
+from functools import partial
 from pathlib import Path
 
+from lxml import etree
+
+from lab import history
 from lab.processes import BenchmarkError
+from oned.cli.server.local_cloud import SHARED, id_of, state_of
+from oned.fitness import production
 from oned.model.tables.levels import LATEST
+from oned.model.vm_states import State
 from proof.endurance.ledger import Restore
 from proof.endurance.zone import FIRST, NAMES, SECOND, THIRD, InstalledZone, wait_until
 
+_ON_LOCAL_DISKS = "vm_blocked"
+_PLACE = "HISTORY_RECORDS/HISTORY[last()]"
 _ROTATION_STAGES = 3
 _OPERATION_SECONDS = 3.0
 _RELOAD_SECONDS = 3.0
@@ -42,10 +53,7 @@ class Administrator:
         zone = self._zone
         for name in NAMES:
             zone.install(name, source)
-            await zone.command(name, "oned", "drain")
-            await zone.stop(name)
-            await zone.start_service(name)
-            await zone.wait_until_voter(name)
+            await self._restart(name)
 
         async def is_migrated() -> bool:
             status = await zone.status(FIRST)
@@ -54,15 +62,46 @@ class Administrator:
             return "No data migration" in await zone.command(FIRST, "onezone", "migrations", 0)
 
         await wait_until(is_migrated, "the level has risen and the data is migrated")
-        await zone.wait_until_healthy("unsealed", "plain_credentials")
+        await zone.wait_until_healthy(_ON_LOCAL_DISKS, *(lack.name for lack in production.LACKS))
 
-    async def seal(self) -> None:
-        """Create the recovery key, give all servers the sealing key, and take a backup."""
-        await self._zone.command(FIRST, "onedb", "seal", "--new-key", self._key)
-        for name in (SECOND, THIRD):
-            await self._zone.command(name, "oned", "pki", "renew")
-        await self._zone.wait_until_healthy("plain_credentials")
+    async def harden(self) -> None:
+        """Give each server the production settings, take the recovery key, and take a backup."""
+        zone = self._zone
+        for name in NAMES:
+            await zone.command(name, "oned", "harden", "--confirm")
+            zone.remember_settings(name)
+            await self._restart(name)
+        first = zone.installations[FIRST]
+        shutil.move(first.etc / "recovery.key", self._key)
+        # What the package's timer does, and then the job that copies the backups elsewhere.
+        first.environment |= {
+            "ONE_BACKUPS": str(self._backup.with_name("nightly")),
+            "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        }
+        await zone.command(FIRST, str(history.ROOT / "packaging/nightly-backup"))
+        (first.var / "nightly-backup.copied").touch()
+        await zone.wait_until_healthy(_ON_LOCAL_DISKS)
         await self.back_up()
+
+    async def move_to_shared_storage(self, pause: AbstractAsyncContextManager[None]) -> None:
+        """Move the running VMs that the former release has put on local disks, as advised.
+
+        ``pause`` holds the tenants back, whose operations would make a move fail.
+        """
+        command = partial(self._zone.command, FIRST, "onevm")
+        async with pause:
+            await asyncio.sleep(_OPERATION_SECONDS)
+            for vm in etree.fromstring(await command("list", "--xml")):
+                if state_of(vm) is State.RUNNING and vm.findtext(f"{_PLACE}/DS_ID") == "0":
+                    host = vm.findtext(f"{_PLACE}/HID")
+                    await command("migrate", id_of(vm), host, SHARED, "--live", "--wait")
+        await self._zone.wait_until_healthy()
+
+    async def _restart(self, name: str) -> None:
+        await self._zone.command(name, "oned", "drain")
+        await self._zone.stop(name)
+        await self._zone.start_service(name)
+        await self._zone.wait_until_voter(name)
 
     async def back_up(self) -> None:
         """Take a backup from the server whose turn it is, and verify it with the recovery key."""
@@ -76,10 +115,6 @@ class Administrator:
         options = ("--server", endpoint, "--to", self._backup.as_uri(), "--require-current")
         await self._zone.command(FIRST, "onedb", "backup", *options)
         self.backups += 1
-
-    async def protect_credentials(self) -> None:
-        await self._zone.command(FIRST, "onezone", "protect-credentials")
-        await self._zone.wait_until_healthy()
 
     async def replace_authority(self) -> None:
         """Rotate the CA, and check that no server trusts the former one afterwards."""

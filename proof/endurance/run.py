@@ -150,8 +150,10 @@ class Run:
 
         steps: dict[str, Callable[[], Awaitable[None]]] = {
             "upgrading": partial(administrator.upgrade, present),
-            "sealing the backups": administrator.seal,
-            "protecting the credentials": administrator.protect_credentials,
+            "adding the production settings": administrator.harden,
+            "moving VMs to shared storage": partial(
+                administrator.move_to_shared_storage, self._tenants_paused()
+            ),
             "replacing the CA": administrator.replace_authority,
             "replacing two servers": administrator.replace_servers,
             "injecting shared faults": inject_shared_faults,

@@ -41,7 +41,6 @@ ADMIN = [ PORT = {admin}, LISTEN_ADDRESS = "127.0.0.1" ]
 HM_MAD = [ ARGUMENTS = "-p {events} -b 127.0.0.1" ]
 API_TLS = [ CERTIFICATE = "{etc}/tls/tls.crt", KEY = "{etc}/tls/tls.key", CA = "{etc}/tls/ca.crt" ]
 RAFT = [ LOG_RETENTION = 1000 ]
-RETENTION = [ DONE_VM_DAYS = 0 ]
 """
 
 
@@ -133,7 +132,7 @@ class InstalledZone(Zone):
         )
         assert self.cables
         self.cables.connect(server)
-        self._settings[name] = path.read_text()
+        self.remember_settings(name)
         self.machines[name] = trouble.Machine(machine.home, library)
         machine.environment |= self.machines[name].environment | {
             "ONED_SERVER_ENDPOINT": server.endpoint,
@@ -143,6 +142,10 @@ class InstalledZone(Zone):
             "ONE_CERT_DIR": str(self.local.trusted),
             "PYTHONDONTWRITEBYTECODE": "",
         }
+
+    def remember_settings(self, name: str) -> None:
+        """Keep a machine's oned.conf as it is now, for the machine that replaces it."""
+        self._settings[name] = (self.installations[name].etc / "oned.conf").read_text()
 
     async def start_service(self, name: str) -> None:
         """Start a stopped server as systemd does, and on the first machine restart the CA too."""
