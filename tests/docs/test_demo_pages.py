@@ -25,6 +25,7 @@ EXPECTED = {
     "attach-disks-and-nics": r"VM ID: ",
     "cloud-init": r'(?s)SSH_PUBLIC_KEY="ssh-ed25519 .*USER_DATA="I2Nsb3VkLWNvbmZpZw',
     "publish-apps": r"IMAGE\n +ID: ",
+    "production": r"no problems found",
     "quick-start": r"first +runn",
     "users-and-quotas": r"ann +shop +shop-1",
     "virtual-machines": r"new state is POWEROFF",

@@ -162,6 +162,7 @@ def test_no_hint_forwards_a_port_of_a_service_without_selector():
 
 def test_the_install_guide_calls_its_first_zone_by_https():
     page = (ROOT / "docs/how-to/install.md").read_text()
+    page += (ROOT / "docs/reference/operator-installation.md").read_text()
     manifest = yaml.safe_load(page.partition("<<END\n")[2].partition("END")[0])
     manifest["metadata"] |= {"namespace": "onezone-system", "uid": "1"}
     zone = OneZone.model_validate(manifest).with_profile()

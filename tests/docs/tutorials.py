@@ -24,6 +24,16 @@ def _shape(line: str) -> str:
     return _NUMBER.sub(lambda match: match[1] or "0", " ".join(line.split()))
 
 
+def assert_shown(shown: str, output: str, commands: str) -> None:
+    """Fail unless the ``output`` of some ``commands`` has each line that a page shows."""
+    printed = "\n".join(map(_shape, output.splitlines()))
+    for line in filter(None, shown.splitlines()):
+        pattern = ".*".join(map(re.escape, _shape(line).split("…")))
+        assert re.search(f"^{pattern}$", printed, re.MULTILINE), (
+            f"the page shows\n{line}\nbut\n{commands}printed\n{output}"
+        )
+
+
 def follow(text: str, shell: Callable[[str], str], marker: str = "") -> str:
     """Run the ``sh`` blocks of ``text`` as one script, check their output, and return it.
 
@@ -36,10 +46,5 @@ def follow(text: str, shell: Callable[[str], str], marker: str = "") -> str:
     script = re.sub(r"(.*) # until: (.*)", r"repeat '\2' \1", script)
     outputs = shell(script).split(f"{_END_OF_BLOCK}\n")
     for (commands, shown), output in zip(blocks, outputs, strict=True):
-        printed = "\n".join(map(_shape, output.splitlines()))
-        for line in filter(None, shown.splitlines()):
-            pattern = ".*".join(map(re.escape, _shape(line).split("…")))
-            assert re.search(f"^{pattern}$", printed, re.MULTILINE), (
-                f"the page shows\n{line}\nbut\n{commands}printed\n{output}"
-            )
+        assert_shown(shown, output, commands)
     return "".join(outputs)

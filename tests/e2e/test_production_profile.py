@@ -25,7 +25,7 @@ ZONE = {
     "metadata": {"name": "zone"},
     "spec": {"replicas": 3, "profile": "Production"},
 }
-PAGE = (kube.ROOT / "docs/how-to/production-profile.md").read_text()
+PAGE = (kube.ROOT / "docs/how-to/restore-from-a-file.md").read_text()
 (RESTORE,) = re.findall(r"(?s)<!-- restores a zone -->\n```sh\n(.*?)```", PAGE)
 
 

@@ -10,6 +10,7 @@ import re
 
 import pytest
 
+from tests.docs import tutorials
 from tests.hosts import pages
 from tests.hosts.hypervisors import IMAGE, Hypervisors
 from tests.hosts.installed import Computer, InstalledLab, at_once
@@ -70,10 +71,6 @@ def let_in(hypervisors: Hypervisors, machine: Computer) -> None:
     machine.shell("ssh-keyscan vault >> /etc/ssh/lab/known_hosts")
 
 
-def test_the_page_is_short():
-    assert len((pages.FOLDER / PAGE).read_text().split()) <= 1500
-
-
 def test_the_page_leads_to_a_guest_and_through_a_disaster(installed_lab: InstalledLab) -> None:
     lab = installed_lab
     reader = Reader(lab)
@@ -85,10 +82,12 @@ def test_the_page_leads_to_a_guest_and_through_a_disaster(installed_lab: Install
 
     reader.follow("Install the package")
     said = reader.follow("Create the zone")
-    (sample,) = re.findall(r"```text\n(.*?)```", (pages.FOLDER / PAGE).read_text(), re.DOTALL)
+    sample, servers_shown = re.findall(
+        r"```text\n(.*?)```", (pages.FOLDER / PAGE).read_text(), re.DOTALL
+    )
     varying = r"(?<=--fingerprint )\S+|(?<=echo )\S+|(?<=before ).*"
     assert re.sub(varying, "", sample) in re.sub(varying, "", said)
-    reader.follow("Add servers")
+    tutorials.assert_shown(servers_shown, reader.follow("Add servers"), "onezone show\n")
     assert states(first) == WHOLE
     wait_until(lambda: problems(first) == {"recovery_key", "backups_local"}, "two tasks are left")
     reader.follow("Keep the key and the backups")

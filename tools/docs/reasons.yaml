@@ -71,7 +71,7 @@ conditions:
     means: The zone is a member of its [federation](../how-to/federate-zones.md), and needs nothing from you. A zone that stands alone does not have this condition.
   RecoveryKeyTaken:
     healthy: 'True'
-    means: The recovery key of [the profile](../how-to/production-profile.md) has left the cluster. Only zones for which the operator has created one have this condition.
+    means: The recovery key of [the profile](production-profile.md) has left the cluster. Only zones for which the operator has created one have this condition.
 
 # Reason of a condition, of waiting, or of a task -> what it means, and what to do.
 reasons:
@@ -350,7 +350,7 @@ reasons:
     do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/move-to-kubernetes.md) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
   NotAllowed:
     means: The spec names something that the chart's value `allowed` does not list, or a [setting of pods](kubernetes-rules.md#pods) that is always refused.
-    do: 'Let an administrator add the entry in the message, or remove it from the spec: [Install](../how-to/install.md#allow-images-secrets-and-buckets).'
+    do: 'Let an administrator add the entry in the message, or remove it from the spec: [Install](operator-installation.md#allow-images-secrets-and-buckets).'
   NotBootstrapped:
     means: The zone has no database yet.
     do: Wait for the first server.
@@ -425,7 +425,7 @@ reasons:
     do: If the message names trouble of its pod, correct that.
   SealingKeyMissing:
     means: The Secret with the profile's sealing key was deleted, so backups fail. The operator creates no second key.
-    do: '[Return the key, or replace it](../how-to/production-profile.md#replace-or-return-the-key).'
+    do: '[Return the key, or replace it](production-profile.md#replace-or-return-the-key).'
   ServerAdminPasswordUnknown:
     means: FireEdge and OneFlow log in as `serveradmin`, whose password was changed or imported. The zone has only its hash.
     do: Put it into a Secret, and set `spec.serverAdminSecretRef`. See [Sunstone](../how-to/sunstone.md#change-serveradmins-password).

@@ -28,6 +28,8 @@ _INSTALLED = _CACHE / "installed"
 _PATTERNS = ("*.[jt]s", "*.[cm][jt]s", "*.[jt]sx")
 _EXPORT = re.compile(r"^export (?:const|let|class|function|async function) (\w+)", re.MULTILINE)
 
+MODULES = _CACHE / "node_modules"
+"""Also has the libraries of the manual's search."""
 UNCHECKED = frozenset((_HERE / "unchecked.txt").read_text().split())
 
 
@@ -77,7 +79,7 @@ def check(root: Path) -> dict[str, str]:
         Path(folder, "tsconfig.json").write_text(json.dumps(project))
         failures = {}
         for tool, *arguments in (("biome", "lint", "--error-on-warnings", *new), ("tsc",)):
-            command = [str(_CACHE / "node_modules" / ".bin" / tool), *arguments]
+            command = [str(MODULES / ".bin" / tool), *arguments]
             done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
             if done.returncode:
                 failures[tool] = done.stdout + done.stderr

@@ -6,6 +6,7 @@ both places.
 build        runs the steps below and Zensical, which checks links and anchors
 navigation   reads the site's navigation from docs/README.md
 sources      collects the pages, and makes a page of each file or folder that they link to
+search       replaces the ranking of Zensical's search
 commonmark   makes Zensical read Markdown as GitHub does
 screenshots  takes the manual's pictures of the console; not a step of the build
 """

@@ -1,0 +1,65 @@
+"""In a browser, the first hit of the manual's search is the page that answers the question."""
+
+from __future__ import annotations
+
+import functools
+import http.server
+import threading
+from collections.abc import Iterator
+from urllib.parse import urlparse
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from lab import browser
+from tools import commands
+from tools.site.build import build_site
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
+
+QUESTIONS = {}
+
+
+class QuietHandler(http.server.SimpleHTTPRequestHandler):
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    html = build_site(commands.ROOT, tmp_path_factory.mktemp("site"))
+    handler = functools.partial(QuietHandler, directory=html)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+@pytest.fixture(scope="module")
+def page(site: str) -> Iterator[Page]:
+    """The site's first page, with the search box open."""
+    with browser.chromium() as chromium:
+        page = chromium.new_page(viewport={"width": 1400, "height": 900})
+        page.goto(site)
+        page.get_by_role("button", name="Search").click()
+        yield page
+
+
+def ask(page: Page, question: str) -> str:
+    """Type a question into the search box, and return the path of the first hit."""
+    page.get_by_role("combobox").fill("")
+    expect(page.get_by_role("option")).to_have_count(0)
+    page.get_by_role("combobox").fill(question)
+    return urlparse(page.get_by_role("option").first.evaluate("link => link.href")).path
+
+
+@pytest.mark.parametrize("question", QUESTIONS)
+def test_the_first_hit_answers_the_question(page: Page, question: str):
+    assert ask(page, question) == f"/docs/{QUESTIONS[question]}.html"
+
+
+def test_a_hit_marks_the_words_and_opens_the_section_that_fits(page: Page):
+    ask(page, "take the recovery key on kubernetes")
+    hit = page.locator("[role=option][href*='how-to/install.html']")
+    assert hit.evaluate("link => link.hash") == "#take-the-recovery-key"
+    expect(hit.locator("mark").first).to_contain_text("Take")
