@@ -17,7 +17,9 @@ INPUT_GROUPS = {
         """server/ config/ net/ leader_hooks/ telemetry/ cli/server/ compat/ __init__.py __main__.py
         private.py textfiles.py py.typed"""
     ),
-    "api": _oned("api/ transactions/ model/ template/ constants.py errors.py printable.py"),
+    "api": _oned(
+        "api/ transactions/ model/ template/ constants.py errors.py printable.py advice.py"
+    ),
     "resources": _oned("resources/ fsck/"),
     "vms": _oned("resources/vms/ resources/hosts/ controller/"),
     "domain": _oned(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from oned.fitness.impairments import ALL, Impairment
+from tools.docs.problems import remedy_cell
 
 _HEAD = """\
 # Impairments
@@ -28,5 +29,10 @@ def build_impairments() -> str:
 
 def _row(it: Impairment) -> str:
     lasting = f", for {it.after_seconds:g} s" if it.after_seconds else ""
-    cells = (f"`{it.name}`", it.severity.name.lower(), f"{it.probe}{lasting}.", it.remedy)
+    cells = (
+        f"`{it.name}`",
+        it.severity.name.lower(),
+        f"{it.probe}{lasting}.",
+        remedy_cell(it.name),
+    )
     return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |\n"

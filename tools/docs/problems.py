@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
-from oned.fitness import impairments, production
+import re
+
+from oned.advice import KUBERNETES, LOCAL, PACKAGE, Installation
+from oned.fitness import impairments, production, remedies
 from oned.fitness.problems import ALL, Problem, Subject
+from oned.manual import pages
 
 _HEAD = """\
 # Standing problems
@@ -18,6 +22,9 @@ A problem that concerns a *failover* makes `onezone check` exit with 1; the othe
 
 With `--json`, each `FINDING` has the problem's `NAME`, and `FAILOVER`. `PROBLEMS` counts all
 problems, and `FAILOVER_PROBLEMS` those that concern a failover.
+
+A server gives only the remedy that fits its installation: a package under systemd, Kubernetes, or a
+local zone of `oned zone up` or `oned demo`. Without a variant, the first text applies.
 
 ## The verdict
 
@@ -53,6 +60,12 @@ has that. Each keeps its series in `oned_problem`, and is in `lacks` of `/status
 |---|---|---|
 """
 _COLUMNS = "| name | severity | failover | when it is listed | remedy |\n|---|---|---|---|---|\n"
+_EXAMPLES = {
+    "Package": Installation(PACKAGE),
+    "Kubernetes": Installation(KUBERNETES, zone="ZONE", namespace="NAMESPACE"),
+    "Local zone": Installation(LOCAL, directory="DIRECTORY"),
+}
+_CITATION = re.compile(r"'onezone manual ([\w/.-]+)(#[\w-]+)?'")
 
 
 def build_problems() -> str:
@@ -66,8 +79,28 @@ def build_problems() -> str:
     for subject, heading in _SECTIONS.items():
         rows = [_row(problem) for problem in declared if problem.subject is subject]
         page += f"\n{heading}\n\n{_COLUMNS}{''.join(rows)}"
-    lacks = (f"| `{lack.name}` | {lack.when}. | {lack.remedy} |\n" for lack in production.LACKS)
+    lacks = (
+        f"| `{lack.name}` | {lack.when}. | {remedy_cell(lack.name)} |\n"
+        for lack in production.LACKS
+    )
     return page + _LACKS + "".join(lacks)
+
+
+def remedy_cell(name: str) -> str:
+    """Return a problem's remedy with all its variants, as Markdown for a cell of a table."""
+    advice = remedies.ALL[name]
+    texts = [advice.general]
+    texts += [
+        f"**{label}:** {advice.fit(example)}"
+        for label, example in _EXAMPLES.items()
+        if advice.variant(example.platform)
+    ]
+    return _CITATION.sub(_link, "<br>".join(texts))
+
+
+def _link(citation: re.Match[str]) -> str:
+    """Return the link for a citation of the manual."""
+    return f"[{citation[1]}](../{pages.find(citation[1])}.md{citation[2] or ''})"
 
 
 def _row(problem: Problem) -> str:
@@ -78,6 +111,6 @@ def _row(problem: Problem) -> str:
         problem.severity.name.lower(),
         "yes" if problem.failover else "no",
         f"{problem.when}{lasting}.",
-        problem.remedy + runbook,
+        remedy_cell(problem.name) + runbook,
     )
     return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |\n"

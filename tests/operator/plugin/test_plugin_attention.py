@@ -59,4 +59,6 @@ def test_no_impairment_has_advice_for_bare_metal():
     assert _REMEDIES.keys() <= problems.ALL.keys()
     for name, impairment in impairments.ALL.items():
         remedy = choose_remedy(build_zone(), "zone-1", name, impairment.remedy)
-        assert not re.search(r"'one|oned\.conf|LimitNOFILE|LISTEN_ADDRESS|the disk", remedy), name
+        assert not re.search(
+            r"'one(?!zone manual)|oned\.conf|LimitNOFILE|LISTEN_ADDRESS|the disk", remedy
+        ), name

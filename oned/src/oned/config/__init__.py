@@ -11,6 +11,7 @@ guards        reads the lists of protected attributes and operations; see also `
 login_guards  fails closed if a setting that protects logins has a mistake
 retention     keeps the most data if a setting that decides what is kept has a mistake
 environment   reads the process's variables; ``environment_file`` reads oned.env
+installation  tells a pod, a package and a local zone apart
 ldap          reads ldap_auth.conf
 comparison    computes digests, by which servers compare their settings
 published     adapts the settings for ``one.system.config``

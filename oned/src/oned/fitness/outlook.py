@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from oned.fitness import problems, production
+from oned.fitness import problems, production, remedies
 from oned.fitness.choice import EVERYTHING
 from oned.fitness.impairments import DATABASE, PEERS, listed
 from oned.fitness.overview import Overview, Server, State
@@ -43,7 +43,15 @@ def gather(*views: Overview) -> list[Concern]:
         concerns += own if leader in (None, server) else map(_of_follower, own)
         concerns += [concern for concern in server.problems if concern.server]
     concerns += [*of_leadership(zone, views), *of_quorum(zone), *_of_zone(zone)]
-    return list(dict.fromkeys(concerns))
+    # A view of a release before 0.7 does not say how it is installed.
+    installation = next((view for view in views if view.installation.platform), zone).installation
+    fitted = (
+        replace(
+            concern, remedy=remedies.fit(concern.name, concern.remedy, installation, concern.server)
+        )
+        for concern in concerns
+    )
+    return list(dict.fromkeys(fitted))
 
 
 def _of_follower(concern: Concern) -> Concern:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from oned.advice import Installation
 from oned.fitness.impairments import Finding, Severity
 from oned.fitness.problems import Concern
 
@@ -74,6 +75,7 @@ class Overview:
         recent_transfers: the zone's automatic transfers in the last ten minutes.
         transfers_made: the automatic transfers that this process has begun.
         leader_stays: why the leader still leads although it is impaired; else empty.
+        installation: how it is installed, so that a client can fit its advice too.
     """
 
     server: str
@@ -82,3 +84,4 @@ class Overview:
     recent_transfers: int = 0
     transfers_made: int = 0
     leader_stays: str = ""
+    installation: Installation = Installation()

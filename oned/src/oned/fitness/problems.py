@@ -53,6 +53,7 @@ class Problem:
 
     Attributes:
         when: when it is listed, for the manual.
+        remedy: for bare metal. ``remedies`` has its variants for other platforms.
         failover: it concerns a failover, so ``onezone check`` exits with 1 unless it is a notice.
         runbook: a page of docs/runbooks, if there is one.
         after_seconds: how long a probe must find it before it is listed.
@@ -207,7 +208,7 @@ UNREACHABLE = Problem(
     Subject.SERVER,
     "It is down, fenced or cut off",
     "Start it, lift its fence, or repair the network. If it runs, read its log. If it is lost,"
-    " replace it.",
+    f" see {cite('replace-a-server')}.",
     failover=True,
     runbook="OneZoneServerDown",
 )
@@ -372,8 +373,7 @@ NOT_PRODUCTION = Problem(
     Severity.NOTICE,
     Subject.ZONE,
     "The zone lacks a protection of the production profile",
-    "Run 'oned harden' as root on each server, the CA's server first. On Kubernetes, set"
-    " 'spec.profile: Production'. For a local zone, run 'oned zone harden'.",
+    "Run 'oned harden' as root on each server, the CA's server first.",
 )
 
 RECOVERY_KEY = Problem(
@@ -425,8 +425,7 @@ LEVEL_HELD = Problem(
     Severity.NOTICE,
     Subject.ZONE,
     "The zone is held below its release's level, and lacks that level's features and safeguards",
-    "When you no longer need a rollback, run 'onezone level --release'. On Kubernetes, remove"
-    " spec.updateStrategy.holdLevel.",
+    "When you no longer need a rollback, run 'onezone level --release'.",
 )
 
 INACTIVE = Problem(
@@ -518,8 +517,7 @@ UNSEALED = Problem(
     Severity.NOTICE,
     Subject.ZONE,
     "A server has no sealing key, so its backups alone cannot bring the zone back",
-    "Run 'onedb seal --new-key FILE' on the CA's server, then 'oned pki renew' on the others."
-    " On Kubernetes, run 'kubectl onezone seal'.",
+    "Run 'onedb seal --new-key FILE' on the CA's server, then 'oned pki renew' on the others.",
 )
 
 PLAIN_CREDENTIALS = Problem(
@@ -527,8 +525,7 @@ PLAIN_CREDENTIALS = Problem(
     Severity.NOTICE,
     Subject.ZONE,
     "Credentials are not protected at rest, so a copy of the database is enough to log in",
-    "Run 'onezone protect-credentials', or set spec.protectCredentials on Kubernetes. Read"
-    f" {cite('protect-credentials')} first.",
+    f"Read {cite('protect-credentials')}, then run 'onezone protect-credentials'.",
 )
 
 NO_BACKUPS = Problem(

@@ -27,8 +27,8 @@ LACKS = (
 AWAIT_CONVERSION = "See 'onezone migrations'. In a federation, the master hashes passwords."
 PROTECT_PRIMARY = "Protect the credentials in the primary zone: a standby follows it."
 
-_FORMER_REMEDIES = (problems.PLAIN_CREDENTIALS.remedy, problems.UNSEALED.remedy)
-"""What servers of 0.6 advise. They have no single step."""
+_FORMER_REMEDIES = ("Run 'onezone protect-credentials'", "Run 'onedb seal")
+"""How the advice of servers of 0.6 begins. They have no single step."""
 
 
 def lacks(concerns: Sequence[Concern]) -> list[Concern]:
@@ -61,8 +61,9 @@ def _notice(parts: Sequence[Concern]) -> Concern:
     if receivers := [part.server for part in parts if part.server]:
         clauses[0] += f", which other machines have lately sent to {listed(receivers)}"
     remedies = list(dict.fromkeys(part.remedy for part in of_zone))
-    if set(remedies) - {*_FORMER_REMEDIES, AWAIT_CONVERSION, PROTECT_PRIMARY}:
-        remedies = [remedy for remedy in remedies if remedy not in _FORMER_REMEDIES]
+    current = [remedy for remedy in remedies if not remedy.startswith(_FORMER_REMEDIES)]
+    if set(current) - {AWAIT_CONVERSION, PROTECT_PRIMARY}:
+        remedies = current
     text = f"The zone is not ready for production: {'; '.join(clauses)}"
     notice = problems.NOT_PRODUCTION.concern(text, remedy=" ".join(remedies))
     return replace(notice, failover=any(part.failover for part in parts))

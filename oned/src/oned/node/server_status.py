@@ -7,9 +7,20 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from oned.advice import Advice, here
 from oned.errors import DatabaseFailed, DatabaseFull, ForeignDatabase, StorageError, Superseded
 from oned.fitness import stalls
 from oned.raft.timing import NOT_YET
+
+_FULL = Advice(
+    "Free space on its disk, or enlarge it, and the server recovers by itself.",
+    kubernetes="Raise spec.storage.size, and the server recovers by itself.",
+)
+_LEFT_OUT = Advice(
+    "The zone was rebuilt without it. Add it again with 'onezone server-add'.",
+    kubernetes="The zone was rebuilt without it. 'kubectl onezone status {zone} {in_namespace}'"
+    " shows what the operator does about that.",
+)
 
 
 class State(Enum):
@@ -84,11 +95,11 @@ class ServerStatus:
         """What to do about ``trouble``, as whole sentences."""
         match self.trouble:
             case DatabaseFull():
-                return "Free space on its disk, or enlarge it, and the server recovers by itself."
+                return _FULL.fit(here())
             case DatabaseFailed():
                 return "Repair its disk, and the server recovers by itself."
             case Superseded():
-                return "The zone was rebuilt without it. Add it again with 'onezone server-add'."
+                return _LEFT_OUT.fit(here())
             case _:
                 return "It sets that database aside, and gets a copy. If this lasts, read its log."
 

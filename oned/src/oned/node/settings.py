@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
+from oned.advice import Installation
 from oned.config import Config
 from oned.model.tables.entry import Stamp
 from oned.model.tables.row_changes import RowChange
@@ -36,6 +37,7 @@ class Settings:
 
     It returns the same object until something changes.
     """
+    installation: Installation = field(default_factory=Installation)
 
 
 @dataclass(slots=True)

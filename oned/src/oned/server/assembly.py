@@ -21,6 +21,7 @@ from oned.api.channels.publisher import Publisher
 from oned.api.metrics import Metrics as ApiMetrics
 from oned.api.server import ApiServer
 from oned.config import Config, Environment
+from oned.config.installation import installation_of
 from oned.console.routes import Console
 from oned.controller import Controller
 from oned.controller.sample_relay import SampleRelay
@@ -145,6 +146,7 @@ def node_settings(config: Config, environment: Environment) -> Settings:
         solo=config.federation.solo,
         fixed_id=None,
         name=environment.server_name,
+        installation=installation_of(config, environment),
         config=config,
     )
 

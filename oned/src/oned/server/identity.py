@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Literal, NamedTuple, Self
 
+from oned.advice import Advice, here
 from oned.config import Config, Environment
 from oned.errors import (
     ConfigError,
@@ -78,9 +79,14 @@ def server_id(
         _refuse_solo_start(owner)
         return state.server_id
     if state.zone_uuid not in ("", zone_uuid):
+        remedy = Advice(
+            pki.JOIN_ADVICE,
+            kubernetes="For an empty one, run 'kubectl onezone replace {zone} {server}"
+            " {in_namespace}'.",
+        ).fit(here())
         raise ForeignDatabase(
             f"the database is of zone {state.zone_uuid}, the certificate of zone {zone_uuid}: "
-            f"give this server the right volume, or an empty one.\n{pki.JOIN_ADVICE}"
+            f"give this server the right volume, or an empty one.\n{remedy}"
         )
     if wanted == "AUTO":
         if state.server_id < 0 and not state.zone_uuid:

@@ -8,9 +8,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
+from oned.advice import Advice, here
+
 
 class Trouble(Enum):
-    """A cause, as a clause, and its remedy, as a sentence without the full stop."""
+    """A cause, as a clause, and its remedy, as a sentence without the full stop.
+
+    A third text is the remedy on Kubernetes, if that differs.
+    """
 
     DOWN = "MySQL cannot be reached", "Start MySQL, or repair the connection to it"
     SLOW = "MySQL is slow or does not answer", "Check MySQL's process, disk and SHOW PROCESSLIST"
@@ -21,31 +26,44 @@ class Trouble(Enum):
     LOGIN = (
         "MySQL refuses the login",
         (
-            "Repair the account in MySQL, correct the password's file or Secret, or correct USER"
-            " and PASSWD in oned.conf and restart oned"
+            "Repair the account in MySQL, correct the password's file, or correct USER and PASSWD"
+            " in oned.conf and restart oned"
         ),
+        "Repair the account in MySQL, or correct spec.database.mysql and its Secret",
     )
     FILES = (
         "its password or CA cannot be read",
-        "Repair PASSWD_FILE and CA_FILE of oned.conf, or the Secrets of spec.database.mysql",
+        "Repair PASSWD_FILE and CA_FILE of oned.conf",
+        "Repair the Secrets of spec.database.mysql",
     )
     TLS = "MySQL has no TLS, or an untrusted certificate", "Check MySQL's certificate, and the CA"
-    PRIVILEGES = "its user lacks privileges", "GRANT ALL on the schema to the USER of oned.conf"
+    PRIVILEGES = (
+        "its user lacks privileges",
+        "GRANT ALL on the schema to the USER of oned.conf",
+        "GRANT ALL on the schema to the user in spec.database.mysql",
+    )
     FOREIGN = (
         "the schema has content that it must not overwrite",
-        (
-            "Give the server a schema of its own (DB_NAME in oned.conf, or a OneZone's"
-            " schemaPrefix). Its log says what is there"
-        ),
+        "Give the server a schema of its own (DB_NAME in oned.conf). Its log says what is there",
+        "Choose another spec.database.mysql.schemaPrefix. The server's log says what is there",
     )
-    DUMP = "the schema holds a dump", "Restart oned to load the dump"
+    DUMP = (
+        "the schema holds a dump",
+        "Restart oned to load the dump",
+        "Delete the server's pod to load the dump",
+    )
     ALTERED = "the tables were altered", "Drop all tables of the schema: the server recreates them"
     REFILL = "the tables are being replaced", "Wait until the server has filled the tables again"
     OTHER = "copying fails", "See the logs of oned and MySQL"
 
-    def __init__(self, cause: str, remedy: str) -> None:
+    def __init__(self, cause: str, remedy: str, on_kubernetes: str = "") -> None:
         self.cause = cause
-        self.remedy = remedy
+        self.advice = Advice(remedy, kubernetes=on_kubernetes)
+
+    @property
+    def remedy(self) -> str:
+        """The remedy that fits this server's installation."""
+        return self.advice.fit(here())
 
     def message(self, text: str) -> Message:
         """Wrap an error's text with this cause and remedy, for use as an exception's argument."""

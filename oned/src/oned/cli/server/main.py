@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from oned import advice
 from oned.cli import startup
 from oned.cli.command import exit_code, run, version_text
 from oned.cli.confirmation import confirm_option
@@ -22,6 +23,7 @@ from oned.config import (
     load_environment,
     retention,
 )
+from oned.config.installation import installation_of
 from oned.constants import CA_PORT
 from oned.errors import ConfigError, PeerError
 from oned.net import pki
@@ -72,6 +74,7 @@ def serve(config_path: Path) -> int:
     startup.import_server()
     from oned.server import daemon  # noqa: PLC0415
 
+    advice.declare(installation_of(config, environment))
     return daemon.run(config, environment)
 
 

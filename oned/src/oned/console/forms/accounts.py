@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
+from oned.advice import Advice, here
 from oned.api.logins.login_queue import TooManyGuesses
 from oned.console.forms import user_schedules
 from oned.console.forms.base import ApiCall, Form, Send
@@ -30,6 +31,15 @@ from oned.resources.accounts.credential_rules import require_lasting_session
 from oned.resources.accounts.groups import creation_rule
 from oned.resources.usage.accounting import showback
 from oned.template import Template, Vector, ssh_keys, types
+
+_OWN_COPY = Advice(
+    "The servers' commands need this password too. Change it in one_auth on each server at the same"
+    " time.",
+    kubernetes="The operator needs this password too. Change it in the Secret {zone}-auth, or that"
+    " of spec.credentialsSecretRef, at the same time.",
+    local="The commands need this password too. Change it in {directory}/one_auth at the same"
+    " time.",
+)
 
 _KEY = "SSH_PUBLIC_KEY"
 _MANAGED = "VM_MANAGE_OPERATIONS"
@@ -118,10 +128,7 @@ class Password(_WithPassword):
         is_own = self.id == self.viewer.uid
         notes = ["Log in again afterwards." if is_own else "This ends the user's console logins."]
         if self.id == ONEADMIN:
-            notes.append(
-                "The servers' commands and the operator need this password too. Change it in"
-                " one_auth on each server, or in the zone's Secret on Kubernetes, at the same time."
-            )
+            notes.append(_OWN_COPY.fit(here()))
         return notes
 
 

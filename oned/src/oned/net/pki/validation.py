@@ -10,6 +10,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes
 
+from oned.advice import Advice, here
 from oned.errors import PeerError
 from oned.manual import cite
 from oned.net.pki.files import load_certificate, load_certificates, load_key
@@ -24,6 +25,12 @@ JOIN_ADVICE = (
 ROTATE_ADVICE = (
     f"Replace the CA with 'oned pki rotate' on its server: see {cite('renew-certificates')}."
 )
+
+_BY_THE_OPERATOR = "The operator issues it: see 'kubectl onezone status {zone} {in_namespace}'."
+_BY_THE_LOCAL_CA = (
+    "Run 'oned pki server {server} --ca {directory}/authority --out {directory}/{server}/peers'."
+)
+_ROTATE = Advice(ROTATE_ADVICE, kubernetes=f"To replace the CA, see {cite('tls')}.")
 
 _DATE_CODES = (9, 10)
 """OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""
@@ -51,12 +58,14 @@ def read_server(
     """
     for path in (certificate_path, key_path, authority_path):
         if not path.exists():
-            raise PeerError(
-                f"{path} is missing: this server has no certificate yet.\n"
+            remedy = Advice(
                 "First server of a zone: type 'oned setup', or start the service opennebula.\n"
                 f"{JOIN_ADVICE}\n"
-                f"By hand, where the CA is: oned pki server {name} --out {path.parent}"
-            )
+                f"By hand, where the CA is: oned pki server {name} --out {path.parent}",
+                kubernetes=_BY_THE_OPERATOR,
+                local=_BY_THE_LOCAL_CA,
+            ).fit(here(), name)
+            raise PeerError(f"{path} is missing: this server has no certificate yet.\n{remedy}")
     authorities = load_certificates(authority_path)
     certificate = load_certificate(certificate_path)
     peer = identity(certificate_path)
@@ -72,7 +81,7 @@ def read_server(
             advice = (
                 reissue_advice(name)
                 if checked is certificate
-                else f"{ROTATE_ADVICE} {clock_advice()}"
+                else f"{_ROTATE.fit(here())} {clock_advice()}"
             )
             raise PeerError(
                 f"{path} expired at {checked.not_valid_after_utc}: issue a new one. {advice}"
@@ -84,10 +93,12 @@ def read_server(
 
 def reissue_advice(name: str) -> str:
     """Return instructions for replacing a server's expired certificate."""
-    return (
-        f"Run 'oned pki renew' here. If the CA refuses: {manual_advice(name)}"
-        f" On Kubernetes, the operator does this. {clock_advice()}"
+    advice = Advice(
+        f"Run 'oned pki renew' here. If the CA refuses: {manual_advice(name)}",
+        kubernetes=_BY_THE_OPERATOR,
+        local=_BY_THE_LOCAL_CA,
     )
+    return f"{advice.fit(here(), name)} {clock_advice()}"
 
 
 def manual_advice(name: str) -> str:

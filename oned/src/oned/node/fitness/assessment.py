@@ -9,15 +9,17 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import cache
 from typing import Any
 
 import msgspec
 import structlog
 
+from oned.advice import Installation
 from oned.background import Retry
 from oned.errors import StorageError
-from oned.fitness import impairments, problems
+from oned.fitness import impairments, problems, remedies
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import FACTS_BYTES, Probe
 from oned.fitness.reports import FitnessReport
@@ -49,7 +51,10 @@ class Assessment:
         facts: what its probes share, encoded.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, installation: Installation | None = None, server: str = "") -> None:
+        """Fit the remedies to ``installation``, and to this server's name."""
+        self._installation = installation or Installation()
+        self._server = server
         self.findings: tuple[Finding, ...] = ()
         self.problems: tuple[Finding, ...] = ()
         self.facts: dict[str, bytes] = {}
@@ -85,7 +90,7 @@ class Assessment:
         findings = self._credible(findings)
         self._since = {finding.name: self._since.get(finding.name, now) for finding in findings}
         lasting = [
-            finding
+            self._fitted(finding)
             for finding in findings
             if now - self._since[finding.name] >= problems.ALL[finding.name].after_seconds
         ]
@@ -96,6 +101,11 @@ class Assessment:
         self.findings = tuple(own[:FINDINGS_MAX])
         self._log_changes(before)
         self._set_problems(tuple(others[:PROBLEMS_MAX]))
+
+    def _fitted(self, finding: Finding) -> Finding:
+        """Return ``finding`` with the remedy for this server's platform."""
+        remedy = remedies.fit(finding.name, finding.remedy, self._installation, self._server)
+        return replace(finding, remedy=remedy)
 
     def _credible(self, findings: list[Finding]) -> list[Finding]:
         """Return the findings, without new ones that a lack of file descriptors may have caused."""

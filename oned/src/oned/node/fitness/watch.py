@@ -71,7 +71,7 @@ class FitnessWatch:
         self._clock_file = clock_file.Writer(store.path)
         self.clock = ZoneClock(settings.name, runtime, memory, self._clock_file.save)
         self.exchange = Exchange(replica, connections, runtime, clock=self.clock, own=self._report)
-        self._assessment = Assessment()
+        self._assessment = Assessment(settings.installation, settings.name)
         self.exchange.on_report = self._assessment.hear
         self._disks: list[DiskProbe] = []
         self._choice = Choice()
@@ -171,6 +171,7 @@ class FitnessWatch:
             recent_transfers=len(self.exchange.transfers),
             transfers_made=self._transfers_made,
             leader_stays=stays,
+            installation=self._settings.installation,
         )
 
     def _members(self) -> dict[str, tuple[ServerId, bool]]:

@@ -60,8 +60,11 @@ def overview_xml(overview: Overview) -> str:
         "leader_stays": overview.leader_stays,
     }
     listed = _problems_xml(outlook.standing(overview))
+    installation = xml.record("INSTALLATION", asdict(overview.installation))
     return xml.record(
-        "FITNESS", fields, f"<SERVER_POOL>{servers}</SERVER_POOL><PROBLEMS>{listed}</PROBLEMS>"
+        "FITNESS",
+        fields,
+        f"<SERVER_POOL>{servers}</SERVER_POOL><PROBLEMS>{listed}</PROBLEMS>{installation}",
     )
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from oned.fitness import conditions, problems
+from oned.advice import here
+from oned.fitness import conditions, problems, remedies
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model import activation
@@ -102,5 +103,6 @@ def _level_held(level: int, zone_id: int) -> Finding:
         text += ", so VMs get no records, and a restore would miss their latest changes"
     elif level < Level.MAINTENANCE:
         text += ", so a restore would miss the hosts that are newer than its backup"
-    remedy = problems.LEVEL_HELD.remedy.replace("--release", f"{zone_id} --release")
+    remedy = remedies.ALL[problems.LEVEL_HELD.name].fit(here())
+    remedy = remedy.replace("--release", f"{zone_id} --release")
     return problems.LEVEL_HELD.found(text, remedy=remedy)

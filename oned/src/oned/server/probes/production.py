@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shlex
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from oned.advice import LOCAL
 from oned.background import until_tick
 from oned.config import Config, Environment, profile
-from oned.fitness import problems
+from oned.config.installation import installation_of
+from oned.fitness import problems, remedies
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model import standby
@@ -33,26 +34,12 @@ COPY_LAG_SECONDS = 8 * 86400
 PAUSE_SECONDS = 2.0
 
 
-def local_zone(config: Config, environment: Environment) -> Path | None:
-    """Return the zone's directory if ``oned zone up`` or ``oned demo`` runs this server."""
-    home = config.path.absolute().parent
-    is_local = (
-        home.name == environment.server_name
-        and environment.var == home / "var"
-        and environment.auth_file.parent == home.parent
-    )
-    return home.parent if is_local else None
-
-
 def step(config: Config, environment: Environment) -> str:
     """Return the remedy that gives this server's zone the production profile."""
-    if environment.pod_name:
-        return "Set 'spec.profile: Production' in the OneZone. A field that you have set wins."
-    if directory := local_zone(config, environment):
-        return f"Run 'oned zone harden --dir {shlex.quote(str(directory))}'."
+    advice = remedies.ALL[problems.NOT_PRODUCTION.name]
     if config.federation.solo:
-        return "Run 'oned harden' as root."
-    return "Run 'oned harden' as root on each server, the CA's server first."
+        advice = replace(advice, general="Run 'oned harden' as root.")
+    return advice.fit(installation_of(config, environment))
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +66,7 @@ class Production(Probe[Nightly]):
         self._environment = environment
         self._reader = reader
         self._step = step(config, environment)
-        self._is_local = local_zone(config, environment) is not None
+        self._is_local = installation_of(config, environment).platform == LOCAL
         self._is_exposed = not profile.is_on_loopback(config)
         self._of_settings = tuple(self._judge_settings())
         self._key_file = config.path.absolute().with_name(profile.RECOVERY_KEY)

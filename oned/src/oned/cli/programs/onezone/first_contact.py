@@ -41,7 +41,7 @@ _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END
 _WHERE = (
     "To see the fingerprint, run this on a server of the zone:\n"
     "  openssl x509 -in /etc/one/tls/ca.crt -noout -fingerprint -sha256\n"
-    f"For Kubernetes, see {cite('clients')}."
+    f"If you cannot log in to one, see {cite('clients')}."
 )
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING
 
+from oned.advice import Installation
 from oned.cli.client import Client, ClientError, UnknownMethodError
 from oned.cli.toolkit.session import Session
 from oned.fitness.overview import Overview, Server, Shown, State
@@ -98,6 +99,12 @@ def _overview(answer: _Element) -> Overview:
         servers=tuple(map(_server, answer.iterfind("SERVER_POOL/SERVER"))),
         auto_transfer=answer.findtext("AUTO_TRANSFER") != "0",
         leader_stays=answer.findtext("LEADER_STAYS", ""),
+        installation=Installation(
+            **{
+                name: answer.findtext(f"INSTALLATION/{name.upper()}", "")
+                for name in asdict(Installation())
+            }
+        ),
     )
 
 

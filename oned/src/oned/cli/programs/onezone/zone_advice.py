@@ -24,7 +24,7 @@ def after_adding(servers: Sequence[etree._Element], name: str) -> Iterator[str]:
     if silent:
         yield (
             f"Warning: in error state: {', '.join(silent)}. Start or repair them before you add"
-            " more servers; /var/log/one/oned.log there says what is wrong."
+            " more servers; their logs say what is wrong."
         )
     if servers and len(servers) % 2 == 0:
         tolerated = len(servers) // 2 - 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
+from oned import advice
 from oned.net.pki.ssh import KEY, KNOWN_HOSTS, PUBLIC_KEY
 
 DEFAULT_PORT = 22
@@ -28,11 +29,15 @@ class Advice:
 
     def no_key(self, reason: str) -> str:
         """Return the message for a private key of this server that is missing or unusable."""
-        return (
-            f"Cannot use the SSH key {self.directory / KEY}: {reason}. Copy it from another "
-            f"server with `onezone serversync SERVER`, or create the zone's first one with "
-            f"`ssh-keygen -t ed25519 -N '' -f {self.directory / KEY}`."
-        )
+        create = f"`ssh-keygen -t ed25519 -N '' -f {self.directory / KEY}`"
+        remedy = advice.Advice(
+            "Copy it from another server with `onezone serversync SERVER`, or create the zone's"
+            f" first one with {create}.",
+            kubernetes="Check the Secret {zone}-ssh with `kubectl onezone status {zone}"
+            " {in_namespace}`.",
+            local=f"Create one with {create}.",
+        ).fit(advice.here())
+        return f"Cannot use the SSH key {self.directory / KEY}: {reason}. {remedy}"
 
     def not_resolved(self) -> str:
         """Return the message for a host name that does not resolve."""
@@ -61,10 +66,14 @@ class Advice:
         )
 
     def login_refused(self) -> str:
+        other_way = advice.Advice(
+            f"`ssh-copy-id {self._port}-i {self.directory / PUBLIC_KEY} {self.user}@{self.host}`",
+            kubernetes="add the output of `kubectl onezone ssh-key {zone} {in_namespace}` to"
+            " that user's authorized_keys",
+        ).fit(advice.here())
         return (
             f"{self.host} refuses the login of {self.user}. Run `onehost prepare {self._name}`, or "
-            f"`ssh-copy-id {self._port}-i {self.directory / PUBLIC_KEY} {self.user}@{self.host}`. "
-            f"On Kubernetes, `kubectl onezone ssh-key ZONE` prints the key."
+            f"{other_way}."
         )
 
     def _trust(self, option: str, before: str) -> str:
@@ -75,10 +84,13 @@ class Advice:
         if self.can_store:
             return f"Run `onehost trust {option}{self._name}`."
         scan = f"ssh-keyscan {self._port}{self.host}"
-        return (
-            f"Run `{before}{scan} >> {self.directory / KNOWN_HOSTS}` on every server; "
-            f"on Kubernetes, `{scan} | kubectl onezone known-hosts ZONE --add -`."
-        )
+        append = f"`{before}{scan} >> {self.directory / KNOWN_HOSTS}`"
+        return advice.Advice(
+            f"Run {append} on every server.",
+            kubernetes=f"Run `{scan} | kubectl onezone known-hosts {{zone}} {{in_namespace}}"
+            " --add -`.",
+            local=f"Run {append}.",
+        ).fit(advice.here())
 
     @property
     def _name(self) -> str:
