@@ -21,7 +21,7 @@ def test_links_lead_to_pages_and_sections(demo, visit):
     admin.inspect("manual")
     admin.go(f"manual?page=tls&section={anchor}", heading)
     expect(page.locator(f"[data-anchor='{anchor}']")).to_be_in_viewport()
-    admin.go("manual?page=problems", "not_production")
+    admin.go("manual?page=impairments", "disk_space")
     admin.inspect("manual-tables")
     admin.go("manual?page=development/tests", "No such page in the manual")
 
