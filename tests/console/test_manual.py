@@ -14,7 +14,7 @@ def test_links_lead_to_pages_and_sections(demo, visit):
     admin = visit(demo.url, demo.session)
     page = admin.page
     admin.go("overview", "Overview")
-    page.get_by_role("link", name="Manual", exact=True).click()
+    page.get_by_role("button", name="Manual", exact=True).click()
     page.locator("article a[href$='page=how-to%2Ftls']").first.click()
     (_, title), *_, (anchor, heading) = pages.headings("how-to/tls").items()
     expect(page.locator("h1")).to_have_text(title)

@@ -66,6 +66,10 @@ def test_html_never_becomes_an_element():
     ]
 
 
+def test_a_line_break_in_a_cell_is_no_text():
+    assert text("| a |\n|---|\n| b<br>c |").endswith("b c")
+
+
 def test_a_section_ends_at_the_next_heading_of_its_level():
     blocks = outline.parse_text("# T\n## A\none\n### B\ntwo\n## C\nthree", "how-to/tls")
     assert list(map(outline.text_of, outline.section(blocks, "a"))) == ["A", "one", "B", "two"]

@@ -1,7 +1,7 @@
 """Parses a page of the manual into a tree of elements.
 
-The tree has only the tags that Markdown's own syntax produces. HTML in a page, such as a comment or
-a picture, is left out, and so is the target of a link that leads to no installed page or website.
+The tree has only the tags that Markdown's own syntax produces. Comments and pictures are left out,
+and any other HTML but ``<br>`` is text. So is a link that leads to no installed page or website.
 """
 
 from __future__ import annotations
@@ -75,6 +75,8 @@ def _convert(parent: SyntaxTreeNode, path: str) -> Iterator[Element | str]:
                 yield node.content
             case "softbreak" | "hardbreak":
                 yield " "
+            case "html_inline" if node.content == "<br>":
+                yield from (" ", Element("br", {}, []))
             case "code_inline":
                 yield Element("code", {}, [node.content])
             case "fence" | "code_block":

@@ -125,6 +125,7 @@ function sidebar(account) {
     h("nav", { "aria-label": "Pages" }, Object.entries(SECTIONS).map(section)),
     h("div.account",
       entry("account", h("div.named", h("bdi", account.user), h("small", "Your account"))),
+      tool("manual", "Manual", () => (location.hash = "#/manual")),
       tool("theme", "Switch between light and dark", switchTheme),
       tool("logout", "Log out", logOut)));
 }

@@ -56,5 +56,4 @@ export const SECTIONS = {
   Networking: { networks: ["Networks"], secgroups: ["Security groups"] },
   Usage: { quotas: ["Quotas"], cost: ["Cost"] },
   Administration: { zone: ["Zone", "sees_zone"], hosts: ["Hosts", "sees_hosts"], availability: ["High availability", "is_admin"], users: ["Users", "sees_users"], groups: ["Groups", "sees_users"] },
-  Help: { manual: ["Manual"] },
 };

@@ -4,7 +4,19 @@ import { request } from "../connection.js";
 import { h } from "../dom.js";
 import { heading, manualLink } from "../widgets.js";
 
-/** Convert a node of the server's tree, a text or [tag, attributes, children], for `h`. */
+/**
+ * @typedef {string | [string, Record<string, string>, TreeNode[]]} TreeNode A text, or [tag, attributes, children].
+ * @typedef {Record<string, string>} Params
+ * @typedef {{ ok: boolean, status: number, error?: string, title: string, blocks: TreeNode[] }} Answer
+ * @typedef {{ name?: string, answer?: Answer, place?: string }} State
+ * @typedef {{ params: Params, has: State, needsFocus: boolean, redraw: () => void }} Page
+ */
+
+/**
+ * Convert a node of the server's tree into a child for `h`.
+ * @param {TreeNode} node
+ * @returns {string | Element}
+ */
 function element(node) {
   if (typeof node === "string") return node;
   const [tag, { anchor, start, href, page, section }, nodes] = node;
@@ -15,11 +27,15 @@ function element(node) {
   return h(tag, { "data-anchor": anchor, start, tabindex: anchor && -1 }, children);
 }
 
-/** Return the server's answer for the page `name`, or undefined until it has arrived. */
+/**
+ * Return the server's answer for the page `name`, or undefined until it has arrived.
+ * @param {Page} page
+ * @param {string} name
+ */
 function load(page, name) {
   if (page.has.name !== name) {
     Object.assign(page.has, { name, answer: undefined });
-    request("GET", `manual?${new URLSearchParams({ page: name })}`).then((answer) => {
+    request("GET", `manual?${new URLSearchParams({ page: name })}`).then((/** @type {Answer} */ answer) => {
       if (page.has.name === name) page.has.answer = answer;
       page.redraw();
     });
@@ -27,10 +43,16 @@ function load(page, name) {
   return page.has.answer;
 }
 
-/** Return a kind of page that shows the manual's page which `nameOf(params)` names. */
+/**
+ * Return a kind of page that shows the manual's page which `nameOf(params)` names.
+ * @param {string} noun
+ * @param {string[]} parent
+ * @param {(params: Params) => string} nameOf
+ */
 const reader = (noun, parent, nameOf) => ({
   views: () => ({}),
 
+  /** @param {Page} page */
   render(page) {
     const name = nameOf(page.params);
     const answer = load(page, name);
@@ -45,17 +67,18 @@ const reader = (noun, parent, nameOf) => ({
       return heading("Not available", { ...above, detail: answer.error }, h("button", { onclick: retry }, "Try again"));
     }
     // A long page is built once, not at every redraw.
-    const isDrawn = document.querySelector("article.manual")?.dataset.key === name;
+    const isDrawn = document.querySelector("article.manual")?.getAttribute("data-key") === name;
     return [heading(answer.title, above), h("article.card.manual", { "data-key": name, "data-foreign": true }, !isDrawn && answer.blocks.map(element))];
   },
 
+  /** @param {Page} page */
   drawn(page) {
     const place = `${page.has.name}#${page.params.section ?? ""}`;
     if (!page.has.answer || page.has.place === place) return;
-    const target = [...document.querySelectorAll("[data-anchor]")].find((it) => it.dataset.anchor === page.params.section);
+    const target = [...document.querySelectorAll("[data-anchor]")].find((it) => it.getAttribute("data-anchor") === page.params.section);
     page.needsFocus = !target && (page.needsFocus || Boolean(page.has.place));
     page.has.place = place;
-    if (!target) return scrollTo(0, 0);
+    if (!(target instanceof HTMLElement)) return scrollTo(0, 0);
     target.scrollIntoView();
     target.focus({ preventScroll: true });
   },
