@@ -17,7 +17,45 @@ from tools.site.build import build_site
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
-QUESTIONS = {}
+QUESTIONS = {
+    "backup vm": "how-to/back-up-vms",
+    "maintenance mode": "how-to/drain-a-host",
+    "drain host": "how-to/drain-a-host",
+    "vm pending": "how-to/pending-vms",
+    "cloud-init": "how-to/cloud-init",
+    "how do I create a VM": "how-to/virtual-machines",
+    "failover": "how-to/failover",
+    "change virtual IP": "how-to/change-addresses",
+    "VIP": "how-to/change-addresses",
+    "password": "how-to/passwords",
+    "forgot oneadmin password": "how-to/passwords",
+    "restore a vm from backup": "how-to/restore-a-vm",
+    "increase disk size": "how-to/resize-a-disk",
+    "add more RAM to a virtual machine": "how-to/reconfigure-vms",
+    "live migration": "how-to/migrate-vms",
+    "add a hypervisor": "how-to/add-a-host",
+    "install on debian": "how-to/install-bare-metal",
+    "helm install": "how-to/install",
+    "renew SSL certificate": "how-to/renew-certificates",
+    "active directory": "how-to/ldap",
+    "enable 2FA": "how-to/second-factor",
+    "open a port in the firewall": "how-to/security-groups",
+    "vlan": "how-to/network-drivers",
+    "gpu passthrough": "how-to/numa-and-pci",
+    "upload iso": "how-to/install-from-an-iso",
+    "prometheus alerts": "how-to/monitor",
+    "rolling upgrade": "how-to/upgrade",
+    "lost quorum": "how-to/recover-from-a-disaster",
+    "migrate from opennebula": "how-to/move-from-opennebula",
+    "restart vms automatically when host crashes": "how-to/survive-host-failures",
+    "terraform": "how-to/terraform-and-ansible",
+    "static ip": "how-to/virtual-networks",
+    "set up https": "how-to/tls",
+    "maintenence": "how-to/drain-a-host",
+    "snapsh": "how-to/snapshots",
+    "OneZoneNoLeader": "runbooks/OneZoneNoLeader",
+    "system requirements": "reference/requirements",
+}
 
 
 class QuietHandler(http.server.SimpleHTTPRequestHandler):

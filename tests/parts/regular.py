@@ -105,14 +105,28 @@ SYSTEM = (
             "tests/workflows/",
             "tests/releases/test_aliases.py",
         ),
-        needs=("OpenSSH", "Helm", "Prometheus", "host lab", "ShellCheck", "actionlint", "Zensical"),
+        needs=(
+            "OpenSSH",
+            "Helm",
+            "Prometheus",
+            "host lab",
+            "ShellCheck",
+            "actionlint",
+            "npm",
+            "Zensical",
+        ),
         workers_per_cpu=1,
     ),
     Part(
         "scripts",
-        "Chromium logs in and opens each page of the console; Biome and tsc reject a faulty script",
-        ("tests/console/test_smoke.py", "tests/tools/test_javascript.py"),
-        needs=("browser", "npm", "Biome and tsc"),
+        "Chromium opens each page of the console, and searches the manual; Biome and tsc reject "
+        "a faulty script",
+        (
+            "tests/console/test_smoke.py",
+            "tests/docs/test_search.py",
+            "tests/tools/test_javascript.py",
+        ),
+        needs=("browser", "npm", "Biome and tsc", "Zensical"),
         workers_per_cpu=0,
     ),
     Part(

@@ -11,7 +11,8 @@ const FIELD_BOOSTS = { title: 5, introduction: 2, headings: 2.5, text: 1 };
 /** Words of a question that say nothing about its subject. */
 const FILLERS = new Set(
   `a about an and are as at be by can could do does for from get how i in into is it its me my of on
-   or our should so that the their this to use using want we what when where which with you your`.split(/\s+/),
+   or our should so that the their this to use using want we what when where which with you your
+   configure setup too very`.split(/\s+/),
 );
 
 /** People's words, each with the word that the manual uses. Both pages and questions are translated. */
@@ -20,6 +21,7 @@ const SYNONYMS = Object.entries({
   host: /\b(hypervisors?|compute nodes?)\b/g,
   backup: /\bback(s|ed|ing)?[ -]?up\b/g,
   login: /\b(log(s|ged|ging)?[ -]in|sign[ -]?in|logon)\b/g,
+  setup: /\bset(ting)? up\b/g,
   failover: /\bfail[ -]over\b/g,
   kubernetes: /\bk8s\b/g,
   certificate: /\bcerts?\b/g,
@@ -28,6 +30,8 @@ const SYNONYMS = Object.entries({
   "web console": /\b(web ?(ui|interface|gui)|gui)\b/g,
   "cloud-init": /\bcloudinit\b/g,
   tls: /\bssl\b/g,
+  resize: /\b(increase|enlarge|extend|expand|grow|bigger|larger)\b/g,
+  memory: /\bram\b/g,
   delete: /\b(remove|destroy)\b/g,
 });
 
@@ -109,16 +113,30 @@ function rate(section, terms) {
 }
 
 /**
+ * Returns how many pages have a term.
+ * @param {string} term
+ * @returns {number}
+ */
+function countPages(term) {
+  return index.search(term, { tokenize: (/** @type {string} */ same) => [same], processTerm: String }).length;
+}
+
+/**
  * Returns the best section of each page that fits a question, the best page first.
  * @param {string} question
  */
 function answer(question) {
   /** A word that the manual lacks may be half typed, or mistyped. */
-  const isUnknown = (/** @type {string} */ term) => !index.search(term, { processTerm: String }).length;
+  const isUnknown = (/** @type {string} */ term) => !countPages(term);
+  const name = /^[a-z0-9]+([_.][a-z0-9]+)+$/.exec(question.trim().toLowerCase())?.[0] ?? "";
   /** @type {{id: number, terms: string[]}[]} */
   const hits = index.search(question, {
+    // Somebody who types only a name, such as one.vm.allocate, does not mean its parts.
+    tokenize: (/** @type {string} */ text) => (countPages(stem(name)) ? [name] : split(text)),
     boost: FIELD_BOOSTS,
     boostDocument: (/** @type {number} */ id) => pages[id].weight,
+    // MiniSearch judges how rare a word is in each field alone, and most words are rare in titles.
+    boostTerm: (/** @type {string} */ term) => Math.log(1 + pages.length / (countPages(term) || 1)),
     prefix: isUnknown,
     fuzzy: (/** @type {string} */ term) => term.length > 4 && isUnknown(term) && 0.2,
   });

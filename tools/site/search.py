@@ -16,7 +16,8 @@ from tools import javascript
 
 _WEIGHTS = {
     "docs/how-to/*": 1.0,
-    "docs/tutorial/*": 0.6,
+    "docs/tutorial/*": 0.75,
+    "docs/runbooks/*": 0.5,
     "docs/reference/upgrade-notes/*": 0.15,
     "docs/development/*": 0.15,
     "docs/README.md": 0.1,
