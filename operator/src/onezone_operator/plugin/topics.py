@@ -30,12 +30,14 @@ def declared() -> dict[str, dict[str, list[str]]]:
 
 def example(ctx: click.Context) -> str:
     """Return the example of the context's command, or "" if it has none."""
+    name = ctx.command.name or ""
+    if isinstance(ctx.command, click.Group):
+        return ""
     if ctx.parent is None:  # It is a program without subcommands.
-        entries = declared().get(ctx.command.name or "", {}).get(EVERYDAY)
-        return f"{ctx.command.name} {entries[0]}" if entries else ""
+        entries = declared().get(name, {}).get(EVERYDAY)
+        return f"{name} {entries[0]}" if entries else ""
     group = ctx.parent.command
     topics = group.topics().values() if isinstance(group, TopicGroup) else ()
-    name = ctx.command.name or ""
     return next((topic[name] for topic in topics if name in topic), "")
 
 
