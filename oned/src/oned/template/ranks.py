@@ -105,4 +105,4 @@ def _unexpected(token: str) -> BadValue:
     elif token in {"=", "<", ">", "!", "&", "|"}:
         hint = "A condition belongs in the requirements, not in the rank"
     found = token[:20] or "end"
-    return BadValue(f"arithmetic such as FREE_CPU - RUNNING_VMS (unexpected {found}). {hint}")
+    return BadValue(f"arithmetic such as FREE_CPU - RUNNING_VMS (unexpected {found}. {hint})")

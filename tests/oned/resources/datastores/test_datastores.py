@@ -113,7 +113,7 @@ def test_images_move_only_when_confirmed_and_no_order_uses_them(known):
         ("TM_MAD=shared", "IMAGES_MOVED=YES"),
         ('BRIDGE_LIST=""\nIMAGES_MOVED=YES', "needs its BRIDGE_LIST"),
         ("DS_MAD=dummy", "is not empty"),
-        (moved, "open order of image-0"),
+        (moved, "Work in progress on image-0"),
     ):
         with pytest.raises(Failure, match=error):
             configure(known, text)

@@ -34,7 +34,9 @@ async def power_off(attempt: Attempt, work: PowerOff) -> Result:
     await attempt.say(f"Running {work['agent']}")
     await attempt.check()
     if attempt.system.now() > work["expires"]:
-        raise Failed("The order has expired. If this recurs, check the clocks of hosts and servers")
+        raise Failed(
+            "The request has expired. If this recurs, check the clocks of hosts and servers"
+        )
     agents = attempt.system.facet(FENCE_AGENTS)
     seconds = attempt.order["timeout_seconds"]
     await agents.power_off(work["agent"], work["options"], seconds, attempt.lock)

@@ -90,7 +90,7 @@ def name_of(order: Order) -> str:
 
 def cancelled() -> Result:
     """Return the result of an order that a later one has superseded."""
-    return {"outcome": "cancelled", "message": "The host has received a later order"}
+    return {"outcome": "cancelled", "message": "The host has received a later request"}
 
 
 class Journal:

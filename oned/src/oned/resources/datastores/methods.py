@@ -183,7 +183,7 @@ def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None
         )
     for (name,) in call.reader.rows(*_ORDER_LIKE(f'%"{path}/%', f'%"{path}"%')):
         raise internal_error(
-            f"Cannot update template. An open order of {name} uses the former storage."
+            f"Cannot update template. Work in progress on {name} uses the former storage."
             " Wait for it, and copy the files again"
         )
 

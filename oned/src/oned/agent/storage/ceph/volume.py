@@ -181,5 +181,5 @@ class RbdVolume(Volume):
         if (owner := max(map(int, numbers), default=0)) > self._machine["epoch"]:
             raise Failed(
                 f"The VM has moved on: {self._name} belongs to its placement of epoch {owner},"
-                f" and this order is from epoch {self._machine['epoch']}"
+                f" and this request is from epoch {self._machine['epoch']}"
             )

@@ -92,7 +92,7 @@ class SharedStore(LocalStore):
         if owner > self._epoch:
             raise Failed(
                 f"The VM has moved on: {self._directory} belongs to its placement of epoch {owner},"
-                f" and this order is from epoch {self._epoch}"
+                f" and this request is from epoch {self._epoch}"
             )
 
     async def _owner(self, directory: str) -> int:

@@ -64,7 +64,7 @@ class VolumeHandle:
         if self.is_outdated(listing):
             raise Failed(
                 f"The VM has moved on: {self.path} belongs to its placement of epoch"
-                f" {tags.latest_epoch(self.attempt, listing.values())}, and this order is from"
+                f" {tags.latest_epoch(self.attempt, listing.values())}, and this request is from"
                 f" epoch {self.epoch}"
             )
         self._last = listing

@@ -45,8 +45,8 @@ onebackupjob.add_command(update_command("sched-update", Resource(PROGRAM.noun), 
 def create(session: Session, typed: inputs.Words) -> None:
     """Create a backup job from a file, a pipe or the options.
 
-    A job covers only the VMs that it lists. Add a VM that is created later with "onebackupjob
-    update".
+    A job covers only the VMs that it lists.
+    Add a VM that is created later with "onebackupjob update".
     """
     from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
 

@@ -40,8 +40,8 @@ for _command in (
 def log(session: Session, vmid: str, form: str | None) -> None:
     """Show what happened to a virtual machine, oldest first.
 
-    The log is replicated, so it is the same after a failover. Scripts should read --json or --xml,
-    which have the stored wording.
+    The log is replicated, so it is the same after a failover.
+    Scripts should read --json or --xml, which have the stored wording.
     """
     # Imported late: help needs no XML parser.
     from oned.cli.toolkit.documents import print_document  # noqa: PLC0415

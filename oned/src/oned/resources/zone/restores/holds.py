@@ -82,7 +82,7 @@ def reason(call: Call, row: OpenOrder) -> str:
         return ""
     if attributes.read(call.reader, _name(row)) is not None:
         return (
-            "Held back: this order is older than the zone's restore. If 'onezone reclaim' does not"
+            "Held back: this step began before the zone's restore. If 'onezone reclaim' does not"
             " list the VM, check it on its hosts, then use 'onevm recover'"
         )
     vm = Vm.load(call.reader, row.oid)
