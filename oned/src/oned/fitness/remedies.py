@@ -24,10 +24,10 @@ _KUBERNETES = {
     "archive": "Repair spec.archive.storage. The leader's log has the error.",
     "audit_off": "Remove spec.audit.enabled.",
     "authority": "The operator rotates the zone's CA once all servers are healthy. For a CA of your"
-    f" own, see {cite('tls')}.",
+    f" own, see {cite('own-certificate')}.",
     "backup": f"Run 'kubectl describe onezone {_ZONE}', and repair what the condition BackupReady"
     f" names. Then run 'kubectl onezone backup {_ZONE}'.",
-    "certificate": f"See the condition CertificatesReady, and {cite('tls')}.",
+    "certificate": f"See the condition CertificatesReady, and {cite('renew-certificates')}.",
     "cpu": "Raise spec.resources, or relieve this server's node.",
     "database": f"Raise spec.storage.size if the volume is full. If it is broken, run {_REPLACE}.",
     "descriptors": "Delete this server's pod, or raise the limit of its node's container runtime.",
@@ -75,7 +75,8 @@ _LOCAL = {
     f" {_RESTART}.",
     "authority": "A local zone cannot rotate its CA. Start a new zone in another directory.",
     "certificate": "Run 'oned pki server {server} --ca {directory}/authority --out"
-    f" {{directory}}/{{server}}/peers'. For the API's certificate, see {cite('tls')}.",
+    f" {{directory}}/{{server}}/peers'. For the API's certificate, see"
+    f" {cite('certificates#issue-certificates-by-hand')}.",
     "descriptors": f"Raise the limit with 'ulimit -n', and in that shell run {_RESTART}.",
     "hook_script": "Copy the script into {directory}/{server}/var/remotes/hooks.",
     "key": "Provide what the message names. The zone's keys are in {directory}.",

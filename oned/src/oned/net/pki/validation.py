@@ -30,7 +30,9 @@ _BY_THE_OPERATOR = "The operator issues it: see 'kubectl onezone status {zone} {
 _BY_THE_LOCAL_CA = (
     "Run 'oned pki server {server} --ca {directory}/authority --out {directory}/{server}/peers'."
 )
-_ROTATE = Advice(ROTATE_ADVICE, kubernetes=f"To replace the CA, see {cite('tls')}.")
+_ROTATE = Advice(
+    ROTATE_ADVICE, kubernetes=f"To replace the CA, see {cite('renew-certificates#on-kubernetes')}."
+)
 
 _DATE_CODES = (9, 10)
 """OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""

@@ -16,7 +16,7 @@ from oned.storage.sealed import backups, keys
 from oned.storage.sealed.backups import File
 from oned.storage.sealed.keys import RecoveryKey
 
-_REPLACE = f"Replace the CA instead: see {cite('renew-certificates')}"
+_REPLACE = f"Replace the CA instead: see {cite('certificates')}"
 
 
 def recover(machine: Layout, key: RecoveryKey) -> None:

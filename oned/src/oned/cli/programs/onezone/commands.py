@@ -292,7 +292,10 @@ def server_del(session: Session, zoneid: str, serverid: str) -> None:
         "server deleted",
         lambda number: session.call("one.zone.delserver", number, server),
     )
-    echo(_SECRETS.format(server=serverid, page=cite("replace-a-server")), err=True)
+    echo(
+        _SECRETS.format(server=serverid, page=cite("replace-a-server#secrets-of-a-removed-server")),
+        err=True,
+    )
 
 
 @onezone.command("server-reset")
