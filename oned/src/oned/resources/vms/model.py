@@ -1,7 +1,8 @@
 """A VM as it is stored, with its last history record.
 
-Rows of other tables are derived from ``vm.spec``. A loaded VM keeps a *fingerprint* of the values
-that those rows depend on, so that they need not be rebuilt when it is saved with the same values.
+Rows of other tables are derived from ``vm.spec``. A loaded VM keeps a *spec fingerprint* of the
+values that those rows depend on, so that they need not be rebuilt when it is saved with the same
+values.
 """
 
 from __future__ import annotations
