@@ -46,6 +46,6 @@ level. Each other term is defined in the package that uses it. Several packages 
 
 from oned import compat
 
-__version__ = "0.7.0.dev0"
+__version__ = "0.7.0"
 
 compat.install()
