@@ -57,6 +57,15 @@ test-all: deps ## run the other parts that have not passed with their present in
 	$(RUN) tools.test $(or $(PARTS),due)
 test-status: deps ## print the last result of each of those parts
 	@$(RUN) tools.test_status
+acceptance: deps ## take a VM of TEMPLATE=name through its life cycle in your own zone (PORT=22, FENCE=host, NEEDS=nfs)
+	$(RUN) proof.acceptance --template "$(or $(TEMPLATE),$(error name a VM template of your zone: TEMPLATE=name))" --needs $(NEEDS) \
+	  $(if $(PORT),--port "$(PORT)") $(if $(FENCE),--fence "$(FENCE)") $(if $(SSH),--ssh "$(SSH)") $(if $(MINUTES),--minutes "$(MINUTES)")
+# These tests need only the cluster's API and a NodePort, and break no node.
+ANY_CLUSTER := ready_zone leader_pod_killed lost_volume rolling_update grow_and_shrink hibernate
+test-cluster: deps # install the operator on the spare cluster of KUBECONFIG, and test zones there (IMAGE_REGISTRY=host/path)
+	$(if $(and $(KUBECONFIG),$(IMAGE_REGISTRY)),,$(error set KUBECONFIG and IMAGE_REGISTRY))
+	@case "$$(kubectl config current-context)" in kind-*) echo "this is a kind cluster: use make e2e" >&2; exit 1;; esac
+	CI=true ONEZONE_E2E_ANY_CONTEXT=1 $(BIN)/pytest $(ANY_CLUSTER:%=tests/e2e/test_%.py) -m e2e -k "not kill_process_of_pod and not bad_image" -v -s $(PYTEST_ARGS)
 costs: deps # count the calls, SQL and log bytes of common operations (COST_ARGS="--functions --write-budgets")
 	$(RUN) tests.costs $(COST_ARGS)
 test-newest: deps # test with the newest dependencies, in build/newest (BOUNDS=ignore goes beyond their upper bounds)

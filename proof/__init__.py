@@ -10,7 +10,7 @@ tenants   random users on all resources, with a recount and checks of isolation
 fuzz      malformed calls, frames and dumps
 hostile   clients that try to overload a server
 
-Run each with `python -m proof.NAME`.
+Run each with `python -m proof.NAME`. ``acceptance`` differs from these: it tests a user's own zone.
 """
 
 from lab import compat

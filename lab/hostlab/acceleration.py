@@ -16,12 +16,19 @@ _PROBE_LOCK = threading.Lock()
 
 
 def has_kvm() -> bool:
-    """Return True if a guest boots with KVM, unless HOSTLAB_KVM is ``no``."""
+    """Return True if a guest boots with KVM, unless HOSTLAB_KVM is ``no``.
+
+    Raises:
+        LabError: it is ``yes``, and no guest boots with KVM.
+    """
     choice = os.environ.get(VARIABLE) or "auto"
-    if choice not in ("auto", "no"):
-        raise LabError(f"{VARIABLE} takes auto or no, not {choice!r}")
+    if choice not in ("auto", "yes", "no"):
+        raise LabError(f"{VARIABLE} takes auto, yes or no, not {choice!r}")
     with _PROBE_LOCK:
-        return choice == "auto" and _guest_boots()
+        is_usable = choice != "no" and _guest_boots()
+    if choice == "yes" and not is_usable:
+        raise LabError(f"{VARIABLE} is yes, but no guest boots with /dev/kvm on this machine")
+    return is_usable
 
 
 def has_nested_kvm() -> bool:

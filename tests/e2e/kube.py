@@ -135,8 +135,11 @@ def node_address(node: str) -> str:
 
 
 def entry_node() -> str:
-    """A control plane's node: it runs no server, and no test takes it away."""
-    return nodes("node-role.kubernetes.io/control-plane")[0]
+    """A control plane's node: it runs no server, and no test takes it away.
+
+    A managed cluster lists no such node. There, any node will do, since no test breaks one.
+    """
+    return (nodes("node-role.kubernetes.io/control-plane") or nodes())[0]
 
 
 def is_ready(live: dict[str, Any]) -> bool:

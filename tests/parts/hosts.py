@@ -38,6 +38,15 @@ HOSTS = (
         inputs=GUESTS,
     ),
     Part(
+        "acceptance",
+        "`make acceptance` on the lab's hosts: a guest passes, also with a fenced host, and a"
+        " silent one fails",
+        files("tests/cloud", "acceptance"),
+        needs=("host lab",),
+        workers_per_cpu=0,
+        inputs=(*GUESTS, "cli"),
+    ),
+    Part(
         "old-hosts",
         "Debian 11: its nftables filters real packets, its libvirt runs, changes and moves guests,"
         " and both checks name what it would refuse",

@@ -36,9 +36,18 @@ def test_a_lab_that_the_user_names_stays(monkeypatch, tmp_path):
 
 def test_kvm_can_be_turned_off_but_not_misspelt(monkeypatch):
     monkeypatch.setattr(acceleration, "_guest_boots", lambda: True)
-    for choice, is_used in (("", True), ("no", False)):
+    for choice, is_used in (("", True), ("yes", True), ("no", False)):
         monkeypatch.setenv("HOSTLAB_KVM", choice)
         assert acceleration.has_kvm() == is_used
     monkeypatch.setenv("HOSTLAB_KVM", "off")
-    with pytest.raises(LabError, match="takes auto or no"):
+    with pytest.raises(LabError, match="takes auto, yes or no"):
+        acceleration.has_kvm()
+
+
+def test_only_yes_forbids_falling_back_to_emulation(monkeypatch):
+    monkeypatch.setattr(acceleration, "_guest_boots", lambda: False)
+    monkeypatch.setenv("HOSTLAB_KVM", "auto")
+    assert not acceleration.has_kvm()
+    monkeypatch.setenv("HOSTLAB_KVM", "yes")
+    with pytest.raises(LabError, match="no guest boots"):
         acceleration.has_kvm()

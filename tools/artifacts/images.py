@@ -38,8 +38,13 @@ def has_default_base() -> bool:
 
 
 def base_image() -> str:
-    """Return BASE_IMAGE, else the default if it can be pulled, else one built with mmdebstrap."""
+    """Return BASE_IMAGE, else the default if it can be pulled, else one built with mmdebstrap.
+
+    Exit with an error if BASE_IMAGE is neither present nor can be pulled.
+    """
     if chosen := os.environ.get("BASE_IMAGE"):
+        if not commands.answers("docker", "image", "inspect", chosen):
+            commands.run("docker", "pull", "--quiet", chosen, quiet=True)
         return chosen
     if has_default_base():
         return DEFAULT_BASE_IMAGE

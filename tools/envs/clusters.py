@@ -127,7 +127,7 @@ def engine() -> None:
 def has_own_nodes() -> bool:
     """Return whether kind's stock node image is available, so that none has to be built."""
     return (
-        "BASE_IMAGE" not in os.environ
+        os.environ.get("BASE_IMAGE") in (None, images.DEFAULT_BASE_IMAGE)
         and all(map(shutil.which, PROGRAMS))
         and images.has_default_base()
     )
