@@ -100,7 +100,6 @@ SYSTEM = (
             "tests/oned/net/test_ssh_files.py",
             *files("tests/oned/resources/vms/machine", "cpus dedicated vm_hardware"),
             "tests/alerts/test_alerts.py",
-            "tests/alerts/test_runbooks.py",
             "tests/chart/",
             "tests/docs/test_site.py",
             "tests/workflows/",

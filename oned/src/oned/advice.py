@@ -69,6 +69,16 @@ class Advice:
         return text
 
 
+SETTINGS = Advice("oned.conf", kubernetes="spec.config")
+"""Where a user sets an attribute of oned.conf that has no field of its own in a OneZone."""
+
+RUN_FSCK = Advice(
+    "'onedb fsck' on a server",
+    kubernetes="'kubectl exec {zone}-0 {in_namespace} -- onedb fsck'",
+    local="'onedb fsck --sqlite {directory}/server-0/var/one.db'",
+)
+"""The command that checks the database, for a message to put after "run"."""
+
 _here = Installation()
 
 

@@ -14,15 +14,21 @@ from lxml import etree
 from oned import advice
 from oned.advice import KUBERNETES, LOCAL, PACKAGE, Advice, Installation
 from oned.cli.programs.onezone import survey
+from oned.cli.settings import settings
 from oned.config import DEFAULT_PATH, Config, load_environment
 from oned.config.installation import installation_of
 from oned.controller.drivers.ssh import advice as ssh
+from oned.errors import ConfigError
 from oned.fitness import outlook, problems, remedies
 from oned.fitness.overview import Overview, Server, State
 from oned.net.pki.validation import reissue_advice
 from oned.node.fitness.assessment import Assessment
+from oned.resources.accounts import second_factors
+from oned.resources.federation import admission
 from oned.resources.zone.fitness import overview_xml
+from oned.resources.zone.standby import methods as standby_methods
 from oned.storage.mirror_trouble import Trouble
+from oned.telemetry import cloud_scrapes
 from onezone_operator.reconcile.reporting import remedies as operator_remedies
 from tools.docs import pages
 
@@ -38,11 +44,20 @@ FOREIGN = {
     POD: rf"{_OF_MACHINES}|{_OF_UNITS}|bare metal|oned\.conf|['`](oned|onedb) |ssh-copy-id"
     r"|[A-Z]{4}/[A-Z]|_HOOK|LISTEN_ADDRESS|RETENTION",
     UNIT: rf"{_OF_KUBERNETES}|oned zone|local zone",
-    TRIAL: rf"{_OF_KUBERNETES}|{_OF_MACHINES}|{_OF_UNITS}|bare metal|onedb ",
+    TRIAL: rf"{_OF_KUBERNETES}|{_OF_MACHINES}|{_OF_UNITS}|bare metal|onedb (?!fsck --sqlite)",
     Installation(): rf"{_OF_KUBERNETES}|{_OF_UNITS}|oned zone|local zone",
 }
 ONLY_ON_MACHINES = {"backups_local", "move_pending"}
 """Only the package's nightly job, and ``oned move``, can cause these problems."""
+
+IN_REFUSALS = {
+    "settings": advice.SETTINGS,
+    "fsck": advice.RUN_FSCK,
+    "lost second factor": second_factors._RESET_ADMIN,
+    "no federation address": admission._SET_ADDRESS,
+    "no archive": standby_methods._ARCHIVE_SETTING,
+    "no cloud metrics": cloud_scrapes._TURN_ON,
+}
 
 
 def all_advice(installation: Installation, monkeypatch) -> dict[str, str]:
@@ -62,6 +77,7 @@ def all_advice(installation: Installation, monkeypatch) -> dict[str, str]:
         "changed host key": host.changed_host_key(),
         "refused login": host.login_refused(),
         "expired certificate": reissue_advice("server-1"),
+        **{name: it.fit(installation) for name, it in IN_REFUSALS.items()},
     }
 
 
@@ -138,6 +154,16 @@ def test_the_operator_gives_servers_of_earlier_releases_the_same_advice():
 def test_a_directory_is_quoted_and_no_placeholder():
     fitted = Advice("", local="{server} {directory}").fit(replace(TRIAL, directory="/a {server}"))
     assert fitted == "SERVER '/a {server}'"
+
+
+def test_a_command_beside_a_local_zone_says_how_to_address_its_server(tmp_path, monkeypatch):
+    monkeypatch.setenv("ONE_AUTH", str(tmp_path / "one_auth"))
+    with pytest.raises(ConfigError, match="make one with"):
+        settings(tmp_path / "missing.conf")
+    (tmp_path / "server-0").mkdir()
+    (tmp_path / "server-0/oned.conf").touch()
+    with pytest.raises(ConfigError, match=re.escape(f"-c {tmp_path}/server-0/oned.conf")):
+        settings(tmp_path / "missing.conf")
 
 
 def view(name: str, installation: Installation) -> Overview:

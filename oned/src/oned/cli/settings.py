@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+import shlex
 from pathlib import Path
 
 from oned.cli.credentials import config_path
 from oned.cli.terminal import echo
 from oned.config import Config, Environment, environment_file, load_config, load_environment
 from oned.config.environment import DEFAULT_VAR
+from oned.errors import ConfigError
 
 
 def default_path() -> Path:
@@ -58,8 +60,26 @@ def _read_variables(path: Path) -> tuple[dict[str, str], str]:
     return variables, f"{file}:{invalid[0]} is ignored: it must be NAME=VALUE" if invalid else ""
 
 
+def _refuse_beside_local_zone(path: Path) -> None:
+    """Raise ``ConfigError`` if ``path`` is missing, and ONE_AUTH is the login of a local zone.
+
+    The error says how to address that zone's first server, whose files are not in the usual places.
+    """
+    login = os.environ.get("ONE_AUTH")
+    if not login or os.path.exists(path):  # noqa: PTH110 (Path.exists raises if access is denied)
+        return
+    home = Path(login).absolute().parent / "server-0"
+    if os.path.exists(home / "oned.conf"):  # noqa: PTH110
+        place = shlex.quote(str(home))
+        raise ConfigError(
+            f"{path}: no such file. For the local zone, put 'ONED_SERVER_NAME={home.name}"
+            f" ONED_VAR={place}/var' before this command, and add '-c {place}/oned.conf'"
+        )
+
+
 def settings(path: Path) -> tuple[Config, Environment]:
     """Load the oned.conf at ``path`` and the server's environment, including oned.env."""
+    _refuse_beside_local_zone(path)
     variables = server_variables(path)
     config = load_config(path.absolute(), variables)
     environment = load_environment(config, variables)

@@ -11,9 +11,12 @@ from pathlib import Path
 from aiohttp import web
 
 from oned import textfiles
+from oned.advice import Advice, here
 from oned.config.cloud_metrics import CloudMetricsSettings
 from oned.errors import ConfigError
 from oned.telemetry import series
+
+_TURN_ON = Advice("set CLOUD_METRICS/ACCESS in oned.conf", kubernetes="set spec.cloudMetrics")
 
 PATH = "/metrics/cloud"
 
@@ -71,7 +74,7 @@ class CloudScrapes:
     async def _check_access(self, request: web.Request) -> web.Response | None:
         """Return None if the request may scrape, and otherwise the error response to send."""
         if self._settings.access == "off":
-            return _error(404, "these metrics are off: set CLOUD_METRICS/ACCESS in oned.conf")
+            return _error(404, f"these metrics are off: {_TURN_ON.fit(here())}")
         if self._settings.access == "open":
             return None
         try:

@@ -7,10 +7,12 @@ from http import HTTPStatus
 
 import msgspec
 
+from oned.advice import Advice
 from oned.cli.client import ClientError
 from oned.cli.terminal import echo
 from oned.cli.toolkit.own_zone import local_client
 from oned.config import Config, Environment
+from oned.config.installation import installation_of
 from oned.errors import ConfigError
 from oned.server.admin_reset import PATH, ResetRequest, permit_path
 from oned.server.forced_bootstrap import read_credentials
@@ -26,7 +28,12 @@ def reset_admin(config: Config, environment: Environment, *, removes_factor: boo
         ClientError: the server does not answer, or refuses.
     """
     if not environment.auth_file.exists():
-        raise ConfigError(f"Write oneadmin:NEW_PASSWORD into {environment.auth_file} first")
+        advice = Advice(
+            f"Write oneadmin:NEW_PASSWORD into {environment.auth_file} first",
+            kubernetes="Write oneadmin:NEW_PASSWORD into the key one_auth of the Secret"
+            " {zone}-auth, or that of spec.credentialsSecretRef, and wait two minutes",
+        )
+        raise ConfigError(advice.fit(installation_of(config, environment)))
     name, password = read_credentials(environment.auth_file)
     body = msgspec.json.encode(
         ResetRequest(environment.server_name, name, password, removes_factor, secrets.token_hex())

@@ -16,6 +16,7 @@ from itertools import count, islice
 import msgspec
 import structlog
 
+from oned.advice import RUN_FSCK, here
 from oned.agent.protocol import Order, Result
 from oned.agent.protocol.records import Deposit, WriteRecords, Written
 from oned.controller.drivers.interface import Unreachable
@@ -282,7 +283,7 @@ class RecordWriter:
             return None
         except Exception:  # noqa: BLE001  # a damaged row must stop neither orders nor other VMs
             _log.exception("a VM's record cannot be built", vm=oid)
-            self._retry(oid, "the record cannot be built: run 'onedb fsck'")
+            self._retry(oid, f"the record cannot be built: run {RUN_FSCK.fit(here())}")
             return None
         self._agenda.watch(record)
         if site.is_detached:

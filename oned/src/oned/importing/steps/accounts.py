@@ -57,7 +57,9 @@ def convert(space: Workspace) -> None:
     if with_ldap:
         users = f"{len(with_ldap)}, such as {with_ldap[0]}"
         problem = f"Some users ({users}) log in through LDAP, whose settings are in a file"
-        action = "Copy /etc/one/auth/ldap_auth.conf to the new servers."
+        action = (
+            "Copy /etc/one/auth/ldap_auth.conf to the new servers. On Kubernetes, set spec.ldap."
+        )
         space.add(Severity.NOTE, "USER", None, problem, action)
     _vlan_rules(space, group_ids)
     _rules_and_vdcs(space, group_ids)

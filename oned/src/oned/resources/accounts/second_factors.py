@@ -11,6 +11,7 @@ import re
 from enum import IntEnum
 from typing import NamedTuple
 
+from oned.advice import Advice, here
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.accounts import second_factors as factors
@@ -33,10 +34,22 @@ PAUSE_SECONDS, PAUSE_MAX_SECONDS = 5, 3600
 _DIGESTS = re.compile(rf"[0-9a-f]{{64}}( [0-9a-f]{{64}}){{0,{factors.RECOVERY_CODES - 1}}}")
 _SECRET = re.compile("[A-Z2-7]{32}")
 _CODE_MAX = 64
-_USE_CONSOLE = (
-    "Remove your own second factor in the web console. If it is lost, ask an administrator; for"
-    " oneadmin, run on a server: oned reset-admin --second-factor"
+_RESET_ADMIN = Advice(
+    "run 'oned reset-admin --second-factor' on a server",
+    kubernetes="run 'kubectl exec {zone}-0 {in_namespace} -- oned reset-admin --second-factor'",
+    local="run 'ONED_SERVER_NAME=server-0 ONED_VAR={directory}/server-0/var"
+    " ONE_AUTH={directory}/one_auth oned reset-admin --second-factor"
+    " -c {directory}/server-0/oned.conf'",
 )
+
+
+def _use_console(uid: int) -> str:
+    """Return the refusal for a user who tries to remove their own second factor through the API.
+
+    Only oneadmin gets a command, which names the zone's namespace or directory.
+    """
+    remedy = _RESET_ADMIN.fit(here()) if uid == ONEADMIN else "ask an administrator"
+    return f"Remove your own second factor in the web console. If it is lost, {remedy}"
 
 
 class Verdict(IntEnum):
@@ -128,7 +141,7 @@ def check_own_change(call: Call, user: User, new: Template) -> None:
     credential_rules.require_lasting_session(call, user.oid, "second factor")
     is_api_of_oneadmin = user.oid == ONEADMIN and not caller.service and caller.via != "console"
     if is_api_of_oneadmin and factors.has_one(user) and factors.is_required(call.reader, user):
-        raise unauthorized(caller.uid, _USE_CONSOLE)
+        raise unauthorized(caller.uid, _use_console(caller.uid))
 
 
 def _sunstones(template: Template) -> list[list[str]]:
@@ -251,7 +264,7 @@ def _reset(call: Call, oid: int) -> int:
     """
     is_own = oid == call.caller.uid
     if is_own and call.caller.via != "console":
-        raise unauthorized(oid, _USE_CONSOLE)
+        raise unauthorized(oid, _use_console(oid))
     user = call.load_authorized(User, oid, Right.MANAGE if is_own else Right.ADMIN)
     credential_rules.require_lasting_session(call, oid, "second factor")
     _require_level(call, "Resetting a second factor")

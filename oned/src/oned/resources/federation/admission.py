@@ -7,6 +7,7 @@ and stores the new member.
 
 from __future__ import annotations
 
+from oned.advice import Advice, here
 from oned.constants import WRONG_MASTER_PASSWORD
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import protection, users
@@ -30,6 +31,10 @@ from oned.resources.federation import (
     roles,
     settings,
     welcoming,
+)
+
+_SET_ADDRESS = Advice(
+    "set FEDERATION/ADDRESSES in oned.conf", kubernetes="set spec.federation.address"
 )
 
 _INQUIRY = b"OneZone inquiry"
@@ -171,7 +176,5 @@ def _check_password(call: Call, application: Application) -> None:
 def _addresses(call: Call) -> tuple[str, ...]:
     """Return each ``host:port`` where other zones reach this one. Raise ``Failure`` if none."""
     if not (addresses := settings.addresses(call)):
-        raise action_error(
-            "The zone's ENDPOINT names no host: set FEDERATION/ADDRESSES in oned.conf"
-        )
+        raise action_error(f"The zone's ENDPOINT names no host: {_SET_ADDRESS.fit(here())}")
     return addresses

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from oned.advice import Advice, here
 from oned.model import activation, standby
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, unauthorized
@@ -33,6 +34,13 @@ from oned.resources.federation import (
     roles,
     settings,
     status,
+)
+
+# The operator writes settings that fit every role, so a pod never needs this.
+_EDIT_FIRST = Advice(
+    "Edit oned.conf on all servers, and restart them first.",
+    local="Edit oned.conf on all servers, and first restart them with"
+    " 'oned zone down --dir {directory} && oned zone up --dir {directory}'.",
 )
 
 TOKEN_SECONDS_MAX = roles.TOKEN_SECONDS_MAX
@@ -173,7 +181,7 @@ def _check_settings(call: Call, role: Role) -> None:
     With such a contradiction, this server would refuse to start again.
     """
     if problem := settings.contradiction(call.config, call.zone_id, role):
-        raise action_error(f"Edit oned.conf on all servers, and restart them first. {problem}")
+        raise action_error(f"{_EDIT_FIRST.fit(here())} {problem}")
 
 
 def _status(call: Call) -> str:

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from oned.advice import RUN_FSCK, here
 from oned.config.kinds import HostPort
 from oned.constants import CREDENTIAL_MIGRATIONS
 from oned.model import activation
@@ -218,7 +219,7 @@ def leave(call: Call) -> None:
     else:
         require_slave(call)
     if log.replica(call.reader).is_partial:
-        call.warn("The copy of the shared objects is incomplete. Run: onedb fsck")
+        call.warn(f"The copy of the shared objects is incomplete. Run {RUN_FSCK.fit(here())}")
     call.replicates = True
     draft = Draft(call)
     member = MEMBERS.get(call.reader, own.zone_id)

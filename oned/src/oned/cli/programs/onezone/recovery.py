@@ -21,6 +21,7 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.tables import Table
+from oned.manual import cite
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -97,7 +98,10 @@ def _preview(answer: _Element, *, roll_back: bool) -> Iterator[str]:
     if answer.findtext("HELD") == "1" and not roll_back:
         yield "This gives up the rollback that the restore asked for. To do it, add --roll-back."
     if answer.findtext("PARTIAL") == "1":
-        yield "The shared objects are incomplete. Afterwards, run: onedb fsck"
+        yield (
+            "The shared objects are incomplete. Afterwards, check the database: see"
+            f" {cite('maintain-the-database')}."
+        )
 
 
 def _grants(row: _Element) -> str:

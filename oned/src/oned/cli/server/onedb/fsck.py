@@ -29,6 +29,7 @@ from oned.cli.toolkit import outages
 from oned.cli.toolkit.session import Session
 from oned.errors import StorageError
 from oned.fsck import Content, Finding
+from oned.manual import cite
 from oned.model.calls.failures import Code
 from oned.model.federation import membership
 from oned.model.tables import levels, repairs
@@ -144,7 +145,10 @@ def _check(path: Path) -> _Result:
         if content.level > levels.LATEST:
             raise StorageError(f"{path} has level {content.level}, which a newer release wrote")
         if (damage := reader.rows("PRAGMA integrity_check(1)")[0][0]) != "ok":
-            raise StorageError(f"the file {path} is damaged ({damage}): replace this server")
+            raise StorageError(
+                f"the file {path} is damaged ({damage}): replace this server, as in"
+                f" {cite('replace-a-server')}"
+            )
         findings = list(fsck.findings(content, live.Progress()))
         if not content.is_complete:
             echo("The check is incomplete. Correct these with 'onedb update-body':", err=True)

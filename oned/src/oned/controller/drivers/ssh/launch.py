@@ -20,6 +20,7 @@ from weakref import WeakValueDictionary
 import asyncssh
 
 import oned.agent
+from oned.advice import SETTINGS, here
 from oned.agent.protocol import Token
 from oned.agent.protocol.wire import REPLY_BYTES_MAX
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
@@ -189,7 +190,7 @@ class Launcher:
             raise Unreachable(
                 f"Cannot start the agent on {host}: {one_line(str(error)) or 'no answer'}. "
                 f"Check that `ssh oneadmin@{host} python3 -V` works. "
-                "For a slow host, raise TIMEOUTS/SSH in oned.conf."
+                f"For a slow host, raise TIMEOUTS/SSH in {SETTINGS.fit(here())}."
             ) from None
 
     async def _start(

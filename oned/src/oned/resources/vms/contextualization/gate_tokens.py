@@ -6,6 +6,7 @@ It is computed with the TOKEN_PASSWORD of the *signer*, the user in the VM's CRE
 
 from __future__ import annotations
 
+from oned.advice import Advice, here
 from oned.model.access.callers import SERVER, Caller
 from oned.model.access.permissions import Right
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
@@ -20,6 +21,12 @@ from oned.model.tables.levels import Level
 from oned.resources.vms import callers
 from oned.resources.vms.model import Vm
 
+_OPENNEBULAS_REFUSAL = "TOKEN set, but onegate endpoint was not defined in oned.conf."
+_NO_ENDPOINT = Advice(
+    _OPENNEBULAS_REFUSAL,
+    kubernetes=f"{_OPENNEBULAS_REFUSAL} An administrator must set spec.oneGate.endpoint.",
+)
+
 
 def grant(call: Call, vm: Vm) -> dict[str, str]:
     """Enable OneGate for a VM, and return the context items ONEGATE_ENDPOINT and VMID.
@@ -29,7 +36,7 @@ def grant(call: Call, vm: Vm) -> dict[str, str]:
     """
     call.require(Level.OPERATIONS, "CONTEXT/TOKEN")
     if not call.config.onegate.endpoint:
-        raise internal_error("TOKEN set, but onegate endpoint was not defined in oned.conf.")
+        raise internal_error(_NO_ENDPOINT.fit(here()))
     if not token(call, vm):
         if not _cipher(call.load(User, vm.uid)):
             raise internal_error(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from oned.advice import SETTINGS, here
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, not_supported
@@ -18,7 +19,7 @@ from oned.resources.vms.storage import stored_files, volumes
 
 _TOO_LATE = (
     ". The VM already has a host. To choose the host yourself, create the VM with --hold, or let"
-    " the scheduler wait with SCHED_MAX_WND_TIME in oned.conf. To move it: onevm migrate"
+    " the scheduler wait with SCHED_MAX_WND_TIME in {}. To move it: onevm migrate"
 )
 
 
@@ -72,7 +73,7 @@ def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -
         kind = "deploy-stopped" if stored_files.has_memory(vm) else "deploy-undeployed"
     operation = lifecycle.create(kind, host_id=host.oid, datastore_id=datastore.oid)
     if not lifecycle.accepts(draft, vm, operation):
-        hint = _TOO_LATE if vm.lifecycle_state.is_on_host else ""
+        hint = _TOO_LATE.format(SETTINGS.fit(here())) if vm.lifecycle_state.is_on_host else ""
         raise action_error(
             f"Deploy action is not available for state {vm.lifecycle_state.name}{hint}",
             attribute="VM_ID",

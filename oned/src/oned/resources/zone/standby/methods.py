@@ -11,6 +11,7 @@ from enum import StrEnum
 
 from msgspec.structs import replace
 
+from oned.advice import Advice, here
 from oned.model import activation, standby
 from oned.model.access.permissions import Right
 from oned.model.accounts import protection
@@ -31,6 +32,10 @@ from oned.resources.zone.restores import copies, original, precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.standby import staleness, succession
 from oned.resources.zone.standby.queries import ArchiveState, ask_archive
+
+_ARCHIVE_SETTING = Advice(
+    "ARCHIVE in this zone's oned.conf", kubernetes="spec.archive in this zone's OneZone"
+)
 
 LISTED_MAX = 20
 """The most hosts or VMs that a line of an answer names."""
@@ -99,7 +104,7 @@ def _hand_over(call: Call, oid: int) -> int:
     activation.require_active(call.reader)
     call.require(Level.SAFEGUARDS, "A handover")
     if call.config.archive is None:
-        raise action_error("Nothing was changed: a standby needs ARCHIVE in this zone's oned.conf")
+        raise action_error(f"Nothing was changed: a standby needs {_ARCHIVE_SETTING.fit(here())}")
     if error := ask_archive(call)["error"]:
         raise action_error(f"Nothing was changed: the archive cannot be written: {error}")
     draft = Draft(call)
