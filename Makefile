@@ -66,6 +66,8 @@ test-cluster: deps # install the operator on the spare cluster of KUBECONFIG, an
 	$(if $(and $(KUBECONFIG),$(IMAGE_REGISTRY)),,$(error set KUBECONFIG and IMAGE_REGISTRY))
 	@case "$$(kubectl config current-context)" in kind-*) echo "this is a kind cluster: use make e2e" >&2; exit 1;; esac
 	CI=true ONEZONE_E2E_ANY_CONTEXT=1 $(BIN)/pytest $(ANY_CLUSTER:%=tests/e2e/test_%.py) -m e2e -k "not kill_process_of_pod and not bad_image" -v -s $(PYTEST_ARGS)
+test-times: test # then write the time of each of its files to proof/results/test-times.csv
+	$(RUN) tools.test_times
 costs: deps # count the calls, SQL and log bytes of common operations (COST_ARGS="--functions --write-budgets")
 	$(RUN) tests.costs $(COST_ARGS)
 test-newest: deps # test with the newest dependencies, in build/newest (BOUNDS=ignore goes beyond their upper bounds)
