@@ -1,12 +1,13 @@
 // The web worker behind the manual's search box. It speaks the protocol of Zensical's own worker.
 // Each result is a page, opened at the section whose heading fits the question best.
 
-/** @typedef {{location: string, title: string, text: string, weight: number}} Section */
+/** @typedef {{location: string, title: string, text: string, weight: number, keywords: string}} Section */
+/** @typedef {{id: number, score: number, terms: string[], match: Record<string, string[]>}} Hit */
 /** @typedef {{id: number, sections: number[], weight: number} & Record<string, any>} Page */
 
 const [SETUP, READY, QUERY, RESULT, FAILED] = [0, 1, 2, 3, 4];
 const RESULTS_MAX = 20;
-const FIELD_BOOSTS = { title: 5, introduction: 2, headings: 2.5, text: 1 };
+const FIELD_BOOSTS = { title: 5, keywords: 3, introduction: 2, headings: 2.5, text: 1 };
 
 /** Words of a question that say nothing about its subject. */
 const FILLERS = new Set(
@@ -79,7 +80,8 @@ async function setUp() {
       page.headings += `\n${title}`;
     } else {
       const introduction = stripTags(section.text.split("</p>")[0]);
-      page = { id: byPath.size, sections: [], weight: section.weight, title, introduction, headings: "", text: "" };
+      const { weight, keywords } = section;
+      page = { id: byPath.size, sections: [], weight, keywords, title, introduction, headings: "", text: "" };
       byPath.set(path, page);
     }
     page.sections.push(number);
@@ -129,7 +131,7 @@ function answer(question) {
   /** A word that the manual lacks may be half typed, or mistyped. */
   const isUnknown = (/** @type {string} */ term) => !countPages(term);
   const name = /^[a-z0-9]+([_.][a-z0-9]+)+$/.exec(question.trim().toLowerCase())?.[0] ?? "";
-  /** @type {{id: number, terms: string[]}[]} */
+  /** @type {Hit[]} */
   const hits = index.search(question, {
     // Somebody who types only a name, such as one.vm.allocate, does not mean its parts.
     tokenize: (/** @type {string} */ text) => (countPages(stem(name)) ? [name] : split(text)),
@@ -140,6 +142,12 @@ function answer(question) {
     prefix: isUnknown,
     fuzzy: (/** @type {string} */ term) => term.length > 4 && isUnknown(term) && 0.2,
   });
+  const asked = new Set(question.toLowerCase().match(/[a-z0-9]+/g)?.filter(toTerm)).size || 1;
+  for (const hit of hits) {
+    const inTitle = Object.values(hit.match).filter((fields) => fields.includes("title")).length;
+    hit.score *= 1 + Math.min(1, inTitle / asked) ** 2;
+  }
+  hits.sort((first, second) => second.score - first.score);
   return hits.slice(0, RESULTS_MAX).map((hit) => {
     const terms = new Set(hit.terms);
     const candidates = pages[hit.id].sections;

@@ -12,6 +12,7 @@ import shutil
 from fnmatch import fnmatch
 from pathlib import Path
 
+from oned.manual.pages import keywords_of
 from tools import javascript
 
 _WEIGHTS = {
@@ -43,15 +44,16 @@ def weigh(path: str, text: str) -> float:
 
 
 def replace_ranking(source: Path, site: Path) -> None:
-    """Put our worker and the weights of the pages in ``source`` into the built ``site``."""
-    weights = {}
+    """Put our worker into the built ``site``, with each ``source`` page's weight and keywords."""
+    extras = {}
     for page in source.rglob("*.md"):
         path = page.relative_to(source)
         built = path.with_name("index.html" if path.stem == "README" else f"{path.stem}.html")
-        weights[str(built)] = weigh(str(path), page.read_text())
+        text = page.read_text()
+        extras[str(built)] = {"weight": weigh(str(path), text), "keywords": keywords_of(text)}
     index = json.loads((site / "search.json").read_text())
     for section in index["items"]:
-        section["weight"] = weights[section["location"].partition("#")[0]]
+        section.update(extras[section["location"].partition("#")[0]])
     (site / "search.json").write_text(json.dumps(index))
 
     (worker,) = site.glob("assets/javascripts/workers/search.*.js")

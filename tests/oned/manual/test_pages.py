@@ -104,6 +104,11 @@ def test_the_command_prints_a_page_or_a_section():
     assert "no section 'gone'" in renamed.stderr
 
 
+def test_words_match_keywords_and_else_the_text():
+    assert [hit[0] for hit in pages.search(["vmotion"])] == ["how-to/migrate-vms"]
+    assert ("reference/problems", "", "Standing problems") in pages.search(["vm_unplaced"])
+
+
 def test_the_command_lists_pages():
     listed = {line.split()[0] for line in run().stdout.splitlines() if line.startswith("  ")}
     assert listed == set(map(pages.short_name, pages.paths()))

@@ -26,6 +26,7 @@ CONTENTS = "README"
 
 _CODE = re.compile(r"^ *```.*?^ *```", re.DOTALL | re.MULTILINE)
 _HEADING = re.compile(r"^#+ (.*)", re.MULTILINE)
+_KEYWORDS = re.compile(r"^<!-- Keywords: (.*) -->$", re.MULTILINE)
 _LINK = re.compile(r"\[([^]]*)\]\([^)]*\)")
 
 
@@ -97,20 +98,31 @@ def headings(path: str) -> dict[str, str]:
     return dict(zip(anchors(texts), texts, strict=True))
 
 
+def keywords_of(markdown: str) -> str:
+    """Return the words by which people look for a page, which a comment at its end lists."""
+    return " ".join(_KEYWORDS.findall(markdown))
+
+
 def search(words: Sequence[str]) -> list[tuple[str, str, str]]:
     """Return (path, anchor, heading) of each page or section that has all ``words``.
 
-    A page matches by its path and title, and then has the anchor "". Otherwise its sections match
-    by their headings, together with those two. A word matches the beginning of a word, or any part
-    of a name such as OneZoneNoLeader. Without words, every page matches.
+    A page matches by its path, title and keywords, and then has the anchor "". Otherwise its
+    sections match by their headings, together with those three. A word matches the beginning of a
+    word, or any part of a name such as OneZoneNoLeader. Without words, every page matches.
+    If nothing matches, the pages that have all words anywhere in their text are returned.
     """
     patterns = [
         re.compile(rf"(?:(?<![^\W_])|(?<=[a-z])(?=[A-Z]))(?i:{re.escape(word)})") for word in words
     ]
     hits = []
+    mentions = []
     for path in paths():
         (_, title), *sections = headings(path).items() or [("", path)]
-        missing = [pattern for pattern in patterns if not pattern.search(f"{path} {title}")]
+        text = read(path)
+        if all(pattern.search(text) for pattern in patterns):
+            mentions.append((path, "", title))
+        subject = f"{path} {title} {keywords_of(text)}"
+        missing = [pattern for pattern in patterns if not pattern.search(subject)]
         if not missing:
             hits.append((path, "", title))
             continue
@@ -119,4 +131,4 @@ def search(words: Sequence[str]) -> list[tuple[str, str, str]]:
             for anchor, heading in sections
             if all(pattern.search(heading) for pattern in missing)
         ]
-    return hits
+    return hits or mentions

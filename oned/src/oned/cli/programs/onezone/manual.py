@@ -71,7 +71,7 @@ def _listing(words: Sequence[str]) -> str:
         raise CommandError("The manual's pages are missing from this installation.")
     if not hits:
         raise CommandError(
-            f"No title or heading of the manual has '{' '.join(words)}'. Try other words, or list"
+            f"No page of the manual has '{' '.join(words)}'. Try other words, or list"
             " all pages with 'onezone manual'."
         )
     lines = []
