@@ -26,7 +26,9 @@ ALLOWED = {
         "api/steps/answer.py": (1, "it avoids repeating a text"),
         "cli/client.py": (1, "it only adds advice to the reason of an HTTP status"),
         "cli/programs/onehost/root_login.py": (2, "it reads the output of ssh and sudo"),
-        "cli/command.py": (1, "click's errors have only their text"),
+        "cli/command.py": (2, "click's errors have only their text; a topic's title is its key"),
+        "cli/topics.py": (2, "a topic's title is its key"),
+        "fitness/production.py": (1, "servers of 0.6 send a remedy without a code"),
         "cli/server/draining.py": (1, "it avoids repeating a text"),
         "console/outcomes.py": (2, "it finds an action in a VM's log, not an error"),
         "federation/forwarding.py": (1, "it looks for the warning that it has just added"),
@@ -53,6 +55,7 @@ ALLOWED = {
         "storage/engine.py": (1, "this error of sqlite3 has only its text"),
     },
     "operator/src/onezone_operator": {
+        "plugin/topics.py": (2, "a topic's title is its key"),
         "plugin/console.py": (1, "it reads kubectl's output"),
         "resources/configuration.py": (1, "it recognises a comment that it has just built"),
     },

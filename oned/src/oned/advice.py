@@ -89,5 +89,5 @@ def declare(installation: Installation) -> None:
 
 
 def here() -> Installation:
-    """Return the installation of this process. That of a command has no platform."""
+    """Return the installation of this process. Most commands have no platform."""
     return _here

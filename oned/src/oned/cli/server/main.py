@@ -115,6 +115,7 @@ def check(config_path: Path, *, config_only: bool) -> None:
     from oned.server import identity, mysql_copy  # noqa: PLC0415
 
     environment = identity.named(config, load_environment(config))
+    advice.declare(installation_of(config, environment))
     identity.check(config, environment)
     if obstacle := mysql_copy.check(config, environment):
         echo(f"Warning: {obstacle}", err=True)
