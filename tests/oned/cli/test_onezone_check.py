@@ -259,5 +259,6 @@ def test_what_concerns_no_failover_is_listed_but_fails_only_with_all(
     printed = run(onezone, "check").out
     assert printed.count(f"It is <so> [{problem.name}]") == 1
     assert printed.endswith(f"OpenNebula: {summary}\n")
+    assert ("only with --all" in run(onezone, "check").err) == ("failover" in summary)
     flags = ("", "--strict", "--all", "--all --strict")
     assert [run(onezone, "check", *words.split()).code for words in flags] == codes

@@ -306,7 +306,7 @@ def test_list_of_objects_goes_on_after_a_refusal(zone, run, refusal):
 )
 def test_names_and_ranges_that_mean_nothing(zone, run, text, message):
     result = run(onezone, "delete", text)
-    assert (result.code, result.err) == (255, f"{message}\n")
+    assert (result.code, result.err.splitlines()[0]) == (255, message)
 
 
 def test_ambiguous_name(zone, run):

@@ -95,7 +95,8 @@ async def test_list_goes_on_after_a_missing_one(typed):
 
 async def test_name_that_is_missing_changes_nothing(typed):
     await typed("onehost", "create", "node1", *KVM)
-    assert await typed("onehost", "delete", "0,gone") == (255, "", "HOST named gone not found.\n")
+    code, out, error = await typed("onehost", "delete", "0,gone")
+    assert (code, out, error.splitlines()[0]) == (255, "", "HOST named gone not found.")
     assert await rows(typed, "onehost", "ID") == ["0"]
 
 

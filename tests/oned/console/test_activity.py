@@ -156,9 +156,11 @@ async def test_a_refused_form_names_the_kind_of_its_id(alice, one, monkeypatch, 
 @pytest.mark.parametrize(
     ("method", "error", "words"),
     [
-        ("one.secgroup.allocate", "ALLOCATE", "A name is taken"),
-        ("one.vn.allocate", "INTERNAL", "A name is taken"),
-        ("one.vm.backup", "INTERNAL", "A value is not valid"),
+        ("one.secgroup.allocate", "ALLOCATE", "the name is taken"),
+        ("one.vn.allocate", "INTERNAL", "the name is taken"),
+        ("one.vm.backup", "INTERNAL", "not recorded. Possible causes: the zone is disabled,"),
+        ("one.image.delete", "ACTION", "not recorded. Possible causes: it is still in use,"),
+        ("one.vm.action", "REPLICATION", "The reason is not recorded."),
         ("one.vm.action", "ACTION", "state does not allow it"),
         ("one.vm.action", "AUTHORIZATION", "is locked"),
         ("one.vm.allocate", "AUTHORIZATION", "a right, or a quota"),
@@ -168,6 +170,20 @@ async def test_a_refused_form_names_the_kind_of_its_id(alice, one, monkeypatch, 
 )
 def test_a_refusal_says_what_its_code_tells(method, error, words):
     assert words in activity._refusal(method, error, [])
+
+
+def test_a_read_of_a_pool_says_what_was_listed():
+    methods = ("one.userpool.info", "one.vnpool.info", "one.vmpool.infoextended", "one.user.info")
+    assert [*map(activity._listing, methods)] == ["List users", "List networks", "List VMs", ""]
+
+
+def test_views_of_sunstone_are_put_into_words():
+    group = {"type": "group", "id": 100, "values": {"FIREEDGE/DEFAULT_VIEW": {"new": "cloud"}}}
+    record = {"changes": [group | {"event": "created"}, group]}
+    assert [*activity.changes.of_record(record)] == [
+        "Group #100 was created",
+        'Group #100: Sunstone\'s default view set to "cloud"',
+    ]
 
 
 async def test_a_refusal_names_what_was_missing_and_does_not_blame_the_vm(admin, one, vm):

@@ -108,3 +108,10 @@ def test_a_malformed_rank_says_what_to_type(text, hint):
     with pytest.raises(BadValue) as raised:
         ranks.parse(text)
     assert hint in str(raised.value)
+
+
+def test_a_hint_about_another_line_than_the_error_says_so():
+    error = str(refusal("DISK = [\n SIZE = 1\n TYPE = fs ]"))
+    assert "at line 3" in error
+    assert "The cause is on an earlier line. In line 2, put a comma" in error
+    assert "earlier" not in str(refusal("DISK = [ SIZE = 1 TYPE = fs ]"))

@@ -44,6 +44,11 @@ _SYNONYMS = (
 )
 """Each line has a command, and then the verbs that other tools use for it."""
 
+_AFTER_FAILED_LOGIN = """\
+Check the name and password: they come from --user, the file that ONE_AUTH names, or
+~/.one/one_auth. If that file has a token that has expired, get another: oneuser login NAME"""
+_AFTER_DISABLED_ZONE = "An administrator can enable the zone again with: onezone enable"
+
 
 def version_text(program: str) -> str:
     """Return the line that ``--version`` prints."""
@@ -108,7 +113,7 @@ class ResourceCommand(click.Command):
         except click.NoSuchOption as error:
             if error.option_name in self.later:
                 raise _unsupported(ctx, error.option_name) from None
-            raise
+            raise _unknown_option(ctx, error) from None
         except click.UsageError as error:
             if not error.message.startswith("Got unexpected extra argument"):
                 raise
@@ -197,6 +202,20 @@ def _unsupported(ctx: click.Context, word: str) -> click.UsageError:
     return click.UsageError(f"{path} {word} is not supported yet. See: {path} --help")
 
 
+def _unknown_option(ctx: click.Context, error: click.NoSuchOption) -> click.UsageError:
+    """Return the error for an unknown option, which suggests similar options or else the help.
+
+    Click counts the dashes as a likeness, and so would suggest --user for --size.
+    """
+    from difflib import get_close_matches  # noqa: PLC0415 (only needed after a mistake)
+
+    typed = error.option_name.lstrip("-")
+    options = error.possibilities or ()
+    if similar := [name for name in options if get_close_matches(typed, [name.lstrip("-")])]:
+        return click.NoSuchOption(error.option_name, possibilities=similar, ctx=ctx)
+    return click.UsageError(f"{error.message} See: {ctx.command_path} --help")
+
+
 def _options(command: click.Command, ctx: click.Context) -> list[str]:
     """Return the lines of the help's OPTIONS section, or none if there are no options."""
     options = [param for param in command.get_params(ctx) if isinstance(param, click.Option)]
@@ -215,7 +234,10 @@ def usage_of(command: click.Command) -> str:
 
 def _metavar(argument: click.Argument) -> str:
     """Return ``<name>`` for a required argument, or ``[<name>]`` for an optional one."""
-    name = (argument.metavar or argument.name or "").strip("<>[]")
+    name = argument.metavar or argument.name or ""
+    if name.startswith("[") and name.endswith("]"):
+        name = name[1:-1]
+    name = name.strip("<>")
     return f"<{name}>" if argument.required else f"[<{name}>]"
 
 
@@ -292,8 +314,19 @@ def exit_code(
         return failure
     except OnedError as error:
         echo(str(error), err=True)
+        print_next_step(error)
         return failure
     return result if isinstance(result, int) else 0
+
+
+def print_next_step(error: OnedError) -> None:
+    """Print what to do after a refusal whose text is fixed, because clients compare all of it."""
+    from oned.model.calls import failures  # noqa: PLC0415 (only needed after an error)
+
+    if str(error).endswith(failures.UNAUTHENTICATED):
+        echo(_AFTER_FAILED_LOGIN, err=True)
+    elif str(error).endswith(failures.ZONE_DISABLED):
+        echo(_AFTER_DISABLED_ZONE, err=True)
 
 
 def _cause(error: OSError | UnicodeError) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
 from pathlib import Path
@@ -44,14 +45,14 @@ def _read_variables(path: Path) -> tuple[dict[str, str], str]:
     """Read the oned.env beside ``path``, and return its variables and a warning.
 
     The warning says why the file or its first invalid line was ignored, or is "". A missing file
-    gives no variables and no warning. The same holds for an unreadable file in a systemd service,
-    because systemd has already read it as root.
+    gives no warning, and variables only for a local zone. An unreadable file in a systemd service
+    gives neither, because systemd has already read it as root.
     """
     file = path.parent / environment_file.NAME
     try:
         variables, invalid = environment_file.parse(file.read_text(encoding="utf-8"))
     except (FileNotFoundError, NotADirectoryError):
-        return {}, ""
+        return _of_local_server(path.absolute().parent), ""
     except UnicodeDecodeError:
         return {}, f"{file} is ignored: it is not UTF-8"
     except OSError as error:
@@ -75,6 +76,29 @@ def _refuse_beside_local_zone(path: Path) -> None:
             f"{path}: no such file. For the local zone, put 'ONED_SERVER_NAME={home.name}"
             f" ONED_VAR={place}/var' before this command, and add '-c {place}/oned.conf'"
         )
+
+
+def _of_local_server(directory: Path) -> dict[str, str]:
+    """Return the variables of the local zone's server in ``directory``, or {} if it is none.
+
+    The result is also {} if ONED_VAR is set, since the caller then means another database.
+    """
+    if "ONED_VAR" in os.environ:
+        return {}
+    directory = directory.resolve()
+    zone = directory.parent
+    try:
+        servers = json.loads((zone / "zone.json").read_bytes())["servers"]
+        endpoint = {server["name"]: server["endpoint"] for server in servers}[directory.name]
+    except (OSError, ValueError, LookupError, TypeError):
+        return {}
+    return {
+        "ONED_SERVER_NAME": directory.name,
+        "ONED_SERVER_ENDPOINT": str(endpoint),
+        "ONED_VAR": str(directory / "var"),
+        "ONED_SSH_DIR": str(zone / "ssh"),
+        "ONE_AUTH": str(zone / "one_auth"),
+    }
 
 
 def settings(path: Path) -> tuple[Config, Environment]:

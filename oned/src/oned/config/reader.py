@@ -35,6 +35,10 @@ from oned.template.types import Type, bare
 
 DEFAULT_PATH = Path(CONFIG_PATH)
 
+_FOR_LOCAL_ZONES = (
+    "\nFor the demo or another local zone, name a server instead: -c zone/server-0/oned.conf"
+)
+
 MAXIMUM_SIZE = 4 * 2**20
 """In bytes. OpenNebula's own file has about 60 KB."""
 
@@ -79,7 +83,10 @@ def load_config(path: Path, environ: Mapping[str, str] | None = None) -> Config:
     try:
         text = textfiles.read_text(path, MAXIMUM_SIZE)
     except FileNotFoundError:
-        raise ConfigError(f"{path}: no such file; make one with: oned config > {path}") from None
+        advice = _FOR_LOCAL_ZONES if path == Path(CONFIG_PATH) else ""
+        raise ConfigError(
+            f"{path}: no such file; make one with: oned config > {path}{advice}"
+        ) from None
     except OSError as error:
         raise ConfigError(f"{path}: {error.strerror}") from error
     return parse_config(text, path=path, environ=environ)

@@ -20,6 +20,8 @@ _HOLDERS = ("owner", "group", "others")
 _RIGHTS = {4: "use", 2: "manage", 1: "administer"}
 _FACTS = {"driver": "login method", "admins": "administrators", "grantee": "granted to"}
 """The words for facts whose names would not be understood."""
+_SUNSTONE = "FIREEDGE/"
+"""The prefix of the settings of OpenNebula's web interface."""
 
 
 def noun(name: str) -> str:
@@ -42,14 +44,14 @@ def _phrases(change: dict[str, Any]) -> Iterator[str]:
     event = change.get("event")
     yield from sentences.of_administrator(change)
     for name, sides in change.get("values", {}).items():
-        # The names of template attributes are in upper case, and stay as users typed them.
-        label = _FACTS.get(name, name.replace("_", " ")) if name.islower() else name
+        label = _label(name)
         show = _permissions if name == "permissions" else _text
         if "added" in sides or "removed" in sides:
             for side, members in sides.items():
                 yield f"{label} {side}: {', '.join(map(_text, members))}"
         elif event:
-            if (name, sides) != ("permissions", _PRIVATE):
+            # Every new group gets Sunstone's views, which grant no rights.
+            if (name, sides) != ("permissions", _PRIVATE) and not name.startswith(_SUNSTONE):
                 yield f"{label} {show(*sides.values())}"
         elif "old" not in sides:
             yield f"{label} set to {show(sides['new'])}"
@@ -59,8 +61,14 @@ def _phrases(change: dict[str, Any]) -> Iterator[str]:
             yield f"{label} changed from {show(sides['old'])} to {show(sides['new'])}"
     if (names := change.get("changed")) and not event:
         more = f" and {change['more']} more" if "more" in change else ""
-        listed = (name.replace("_", " ") if name.islower() else name for name in names)
-        yield f"changed {', '.join(listed)}{more}"
+        yield f"changed {', '.join(map(_label, names))}{more}"
+
+
+def _label(name: str) -> str:
+    """Return the words for a fact. Attributes are in upper case, and stay as users typed them."""
+    if name.startswith(_SUNSTONE):
+        return f"Sunstone's {name.removeprefix(_SUNSTONE).replace('_', ' ').lower()}"
+    return _FACTS.get(name, name.replace("_", " ")) if name.islower() else name
 
 
 def _permissions(mode: object) -> str:

@@ -72,6 +72,7 @@ _METHODS = {
     "login": "Log in",
     "onegate": "Call from a guest",
     "secgroup.commit": "Apply rules",
+    "system.config": "Read the configuration",
     "system.sql": "Run SQL",
     "system.sqlquery": "Run SQL",
     "template.instantiate": "Create",

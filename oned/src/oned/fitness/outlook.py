@@ -195,7 +195,10 @@ def of_quorum(zone: Overview) -> Iterator[Concern]:
     able = [server for server in writers if _is_heard(server, zone)]
     absent = [server.name for server in voters if server not in able]
     needed = len(voters) // 2 + 1
-    counted = f"{len(able)} of {len(voters)} voters can vote, and a quorum needs {needed}"
+    counted = (
+        f"{len(able)} of {len(voters)} voters can vote, and a quorum needs {needed}"
+        " (voters are the servers that elect the leader)"
+    )
     missing = [server.name for server in writers if server not in able]
     unable = [server.name for server in voters if server not in writers]
     steps = ((unable, "Make the database writable on {}."), (missing, "Bring back {}."))

@@ -681,7 +681,7 @@ VM_UNPLACED = Problem(
     Severity.NOTICE,
     Subject.OBJECTS,
     "The scheduler finds no place for a pending VM",
-    "Free capacity, or change what the VM asks for.",
+    "Add or enable a host, free capacity, or change what the VM asks for.",
 )
 
 VM_SCHEDULES = Problem(

@@ -75,6 +75,12 @@ class Mistake(NamedTuple):
         """Return the number of the line that has this offset."""
         return self.text.count("\n", 0, offset) + 1
 
+    def place(self, offset: int) -> str:
+        """Return "In line N" for this offset, and say so if the error names a later line."""
+        line = self.line(offset)
+        lead = "The cause is on an earlier line. " if line < self.line(self.at) else ""
+        return f"{lead}In line {line}"
+
 
 def of_template(mistake: Mistake) -> str:
     """Return a sentence, without a full stop, that says how to correct the likeliest mistake."""
@@ -120,8 +126,8 @@ def _of_unclosed_quote(mistake: Mistake) -> str:
     """Recognize a value that ended only at the opening quote of a later one."""
     value = mistake.text[mistake.value]
     if value.startswith('"') and _OPENS_NEXT_VALUE.search(value[-_NEARBY:]):
-        line = mistake.line(mistake.value.start)
-        return f'In line {line}, end the value with a double quote: {mistake.owner} = "…"'
+        place = mistake.place(mistake.value.start)
+        return f'{place}, end the value with a double quote: {mistake.owner} = "…"'
     return ""
 
 
@@ -177,8 +183,8 @@ def _of_unquoted_value(mistake: Mistake) -> str:
         goes_on = not (gap.strip() or _ASSIGNMENT.match(following) or (gap and following[0] == "]"))
     if not goes_on:
         return ""
-    line = mistake.line(mistake.value.start)
-    return f'In line {line}, put the whole value in double quotes: {mistake.owner} = "…"'
+    place = mistake.place(mistake.value.start)
+    return f'{place}, put the whole value in double quotes: {mistake.owner} = "…"'
 
 
 def _of_vector(mistake: Mistake) -> str:
@@ -197,8 +203,8 @@ def _of_vector(mistake: Mistake) -> str:
             ". A vector cannot contain another" if found == "[" else ""
         )
     if mistake.expected.startswith("COMMA"):
-        line = mistake.line(mistake.value.stop)
-        return f"In line {line}, put a comma after the value of {mistake.owner}"
+        place = mistake.place(mistake.value.stop)
+        return f"{place}, put a comma after the value of {mistake.owner}"
     if mistake.expected.startswith("VARIABLE") and found in ",]":
         return f'Remove the comma before "{found}"'
     if mistake.value.start < mistake.vector and found in ',]"' and mistake.expected != "STRING":
@@ -210,12 +216,12 @@ def _of_assignment(mistake: Mistake) -> str:
     """Recognize a mistake in the "=" after a name, or a missing value."""
     found = mistake.rest[:1]
     if mistake.expected.startswith("EQUAL"):
-        line = mistake.line(mistake.name)
+        place = mistake.place(mistake.name)
         if found == ":":
-            return f'In line {line}, write "=" instead of ":", as in {_FORM}'
+            return f'{place}, write "=" instead of ":", as in {_FORM}'
         if found not in '[],"' and not mistake.text[mistake.at - 1].isspace():
-            return f"In line {line}, write the name with only letters, digits and _"
-        return f'In line {line}, put "=" after the name, as in {_FORM}'
+            return f"{place}, write the name with only letters, digits and _"
+        return f'{place}, put "=" after the name, as in {_FORM}'
     if mistake.expected.startswith("STRING"):
         if found == "=":
             return f'Write a single "=", as in {_FORM}'

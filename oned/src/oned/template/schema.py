@@ -471,6 +471,14 @@ def _tolerance_warning(name: str, error: BadValue, text: str, fallback: str) -> 
     return f"{name} is {f'read as {fallback}' if fallback else 'ignored'}: it must be {error}"
 
 
+def misspelling_hint(given: Iterable[str], *missing: str) -> str:
+    """Return ". Did you mean …?" if a ``given`` name resembles a ``missing`` one, or else ""."""
+    for name in given:
+        if name not in missing and (meant := near_miss(name, missing)):
+            return f". Did you mean {meant} instead of {name}?"
+    return ""
+
+
 def near_miss(name: str, known: Iterable[str]) -> str | None:
     """Return the first known name that ``name`` may misspell, or None.
 

@@ -61,7 +61,7 @@ config_option = click.option(
 @click.group(cls=TopicGroup, context_settings=_HELP)
 @click.version_option(None, "-V", "--version", message=version_text("oned"), package_name="oned")
 def oned() -> None:
-    """OpenNebula front-end daemon, kept available by Raft."""
+    """OneZone's server: an OpenNebula front-end daemon, kept available by Raft."""
 
 
 @oned.command()

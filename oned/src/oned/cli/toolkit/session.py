@@ -11,7 +11,7 @@ import click
 from lxml import etree
 
 from oned.cli.client import ApiError, Client, ClientError, NoAnswerError, UnreachableError
-from oned.cli.command import EXIT_ERROR
+from oned.cli.command import EXIT_ERROR, print_next_step
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import ZONE, CommandError, Resource
 
@@ -102,7 +102,7 @@ class Session:
         matches = [item for item in self.pool(resource) if item.findtext("NAME") == text]
         matches = [item for item in matches if item.tag == resource.word]
         if not matches:
-            raise CommandError(f"{resource.word} named {text} not found.")
+            raise CommandError(f"{resource.word} named {text} not found.\n{_unseen(resource)}")
         if len(matches) > 1:
             raise CommandError(f"There are multiple {resource.word}s with name {text}.")
         return int(matches[0].findtext("ID") or -1)
@@ -165,7 +165,7 @@ class Session:
         processed. The command then exits with an error code.
         """
         numbers = [ids] if isinstance(ids, int) else list(ids)
-        refused = False
+        refusal = None
         for number in numbers:
             try:
                 action(number)
@@ -173,9 +173,20 @@ class Session:
                 if len(numbers) == 1:
                     raise
                 echo(str(error), err=True)
-                refused = True
+                refusal = error
                 continue
             if self.verbose:
                 echo(f"{resource.word} {number}: {message}")
-        if refused:
+        if refusal:
+            print_next_step(refusal)
             raise click.exceptions.Exit(EXIT_ERROR)
+
+
+def _unseen(resource: Resource) -> str:
+    """Return advice for a name that is not in the caller's list of objects."""
+    advice = f"Check the name with 'one{resource.noun} list', which has only what you may see."
+    if resource.noun == "vm":
+        return f"{advice} For a terminated VM, give its ID, which 'oneacct' shows."
+    if "USER" in (column.name for column in resource.program.columns):
+        return f"{advice} If it is another user's, ask them to share it."
+    return advice

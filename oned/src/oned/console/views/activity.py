@@ -55,21 +55,6 @@ _GROUPS = {
 """The condition of each filter on records."""
 _CREATED = {"one.template.instantiate": "vm", "one.vntemplate.instantiate": "vnet"}
 _NEW_VM = ("one.vm.allocate", "one.template.instantiate")
-_NAMING = (".allocate", ".clone", ".instantiate", ".rename", ".reserve", ".disksaveas")
-"""The endings of the methods that give an object a name."""
-_REFUSALS = {
-    "AUTHENTICATION": "The password, token or code was not accepted.",
-    "AUTHORIZATION": "The user lacks a right, a quota is used up, or the object is locked.",
-    "LOCKED": "The object is locked.",
-    "NO_EXISTS": "Something that the request names does not exist.",
-    "ACTION": "The object's state does not allow it, or a name or value was not accepted.",
-    "RPC_API": "A value is not valid.",
-    "ALLOCATE": (
-        "A name is taken, a value is not valid, or something that it needs is not available."
-    ),
-    "INTERNAL": "A value is not valid, or something that it needs is not available.",
-}
-"""Explanations by error code. They are broad, since a record has only the code."""
 _ALSO_ENDED = ("one.vmpool.info", -2, -1, -1, -2)
 _ERROR_LINE = "<SEVERITY>E<"
 _VM_ID = columns.by_number("ID")
@@ -348,7 +333,7 @@ def _missing(names: Names, record: Json) -> list[tuple[str, int]]:
 
 
 def _refusal(method: str, error: str, missing: list[tuple[str, int]]) -> str:
-    """Return a general explanation of an audit record's error code, or "" if there is none.
+    """Return a general explanation of an audit record's error code, or "" if it has none.
 
     ``missing`` is the result of ``_missing``. It explains the refusal if it has just one object.
     """
@@ -356,13 +341,14 @@ def _refusal(method: str, error: str, missing: list[tuple[str, int]]) -> str:
         noun, oid = missing[0]
         word = changes.noun(noun)
         return f"No {word} was chosen." if oid < 0 else f"There was no {word} #{oid}."
-    if error == "AUTHORIZATION" and method.endswith(".info"):
-        return "The user may not see it."
-    if error == "AUTHORIZATION" and method.endswith(".allocate"):
-        return "The user lacks a right, or a quota is used up."
-    if error == "INTERNAL" and method.endswith(_NAMING):
-        return _REFUSALS["ALLOCATE"]
-    return _REFUSALS.get(error, "")
+    return sentences.of_refusal(method, error)
+
+
+def _listing(method: str) -> str:
+    """Return a label such as "List users" if ``method`` reads a pool, and otherwise ""."""
+    pool, is_listing, _ = method.partition("pool.info")
+    noun = describing.type_in(pool)
+    return f"List {changes.noun(noun)}s" if is_listing and noun in kinds() else ""
 
 
 def _of_record(names: Names, time: int, record: Json) -> Json:
@@ -386,7 +372,7 @@ def _of_record(names: Names, time: int, record: Json) -> Json:
     return {
         "key": record["id"],
         "time": time,
-        "task": tasks.of_call(method, parameters),
+        "task": _listing(method) or tasks.of_call(method, parameters),
         "object": own and _object(names, *own),
         "former_name": own and former[own],
         "author": sentences.author(record),

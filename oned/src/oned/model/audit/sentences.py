@@ -18,12 +18,47 @@ _PROVIDERS = {
 }
 _UNSET = "unset"
 
+_NAMING = (".allocate", ".clone", ".instantiate", ".rename", ".reserve", ".disksaveas")
+"""The endings of the methods that give an object a name."""
+_REFUSALS = {
+    "AUTHENTICATION": "The password, token or code was not accepted.",
+    "AUTHORIZATION": "The user lacks a right, a quota is used up, or the object is locked.",
+    "LOCKED": "The object is locked.",
+    "NO_EXISTS": "Something that the request names does not exist.",
+    "RPC_API": "A value is not valid.",
+}
+"""Explanations of the error codes that have a definite meaning."""
+_NOT_RECORDED = "The reason is not recorded."
+
 
 def author(record: dict[str, Any]) -> str:
     """Return who made a record's call: a user with their ID, a provider, or the zone."""
     if record["via"] == "server":
         return _PROVIDERS.get(record["call"], "the zone")
     return f"{record['user']} ({record['uid']})" if record["user"] else "an unknown user"
+
+
+def of_refusal(method: str, error: str) -> str:
+    """Explain a record's error code, or return "" if ``error`` is empty.
+
+    A record has only the code. For a code with many causes, the result names common ones, and
+    says that they are no more than that.
+    """
+    if error == "AUTHORIZATION" and method.endswith(".info"):
+        return "The user may not see it."
+    if error == "AUTHORIZATION" and method.endswith(".allocate"):
+        return "The user lacks a right, or a quota is used up."
+    if error not in ("ACTION", "ALLOCATE", "INTERNAL"):
+        return error and _REFUSALS.get(error, _NOT_RECORDED)
+    if method.endswith(".delete"):
+        causes = ["it is still in use", "it is not empty"]
+    elif method.endswith(_NAMING):
+        causes = ["the name is taken", "a value is not valid"]
+    else:
+        causes = ["the object's state does not allow it", "a value is not valid"]
+    if error == "INTERNAL":
+        causes.insert(0, "the zone is disabled")
+    return f"{_NOT_RECORDED} Possible causes: {', '.join(causes[:-1])}, or {causes[-1]}."
 
 
 def title(subject: dict[str, Any]) -> str:

@@ -366,6 +366,12 @@ def read_body(reader: Reader, kind: Kind, oid: int) -> tuple[Header, str] | None
     return Header(oid, uid, gid, permissions), str(row[2])
 
 
+def all_named(reader: Reader, kind: Kind, name: str) -> list[int]:
+    """Return the IDs of the objects called ``name``, whoever owns them."""
+    matches = reader.rows(*rows.select(kind.table, "oid", by="name")(name))
+    return sorted(int(match[0] or 0) for match in matches)
+
+
 def named(reader: Reader, kind: Kind, name: str, uid: int = NO_OID) -> int | None:
     """Return the ID of the object called ``name``, or None.
 

@@ -70,7 +70,8 @@ def _check(call: Call, oid: int, name: str) -> str:
         skipped = _ask(call, oid, "")["skipped"]
         notes = guests.limits(call, host)
     else:
-        skipped = [f"anything, because its VM_MAD is {host.vm_mad}"]
+        note = ", so it is only simulated" if host.vm_mad == DUMMY else ""
+        skipped = [f"the whole host, because its VM_MAD is {host.vm_mad}{note}"]
     errors, warnings = (host.template.get(it).splitlines() for it in ("ERROR", "WARNING"))
     outcome = Outcome(errors=errors, warnings=warnings, skipped=skipped)
     return _document(oid, host.name, outcome, notes)

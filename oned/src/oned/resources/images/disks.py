@@ -43,7 +43,7 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
             may be using the persistent image.
     """
     call = draft.call
-    image = draft.edit(Image, references.find_id(call, Image.KIND, disk, vm.uid))
+    image = draft.edit(Image, references.find_id(call, Image.KIND, disk, vm.uid, advises=True))
     call.authorize(needs(Right.USE, image, Image.KIND))
     if image.is_file:
         raise internal_error(

@@ -119,7 +119,8 @@ class Production(Probe[Nightly]):
         # The operator writes RETENTION only if it is asked to, so there even zeros are a choice.
         is_in_spec = self._environment.pod_name and config.attributes.vector("RETENTION")
         if not (is_in_spec or profile.has_retention(config)):
-            yield problems.NO_RETENTION.found("Old records have no retention", remedy=self._step)
+            text = "Old records have no retention, so they are kept forever"
+            yield problems.NO_RETENTION.found(text, remedy=self._step)
         if not profile.has_token_rule(config):
             yield problems.RENEWABLE_TOKENS.found("Tokens can renew themselves", remedy=self._step)
 

@@ -39,4 +39,5 @@ class Sealing(Probe[None]):
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
         """Yield a finding if the last check found no sealing key."""
         if self._seals is False:
-            yield UNSEALED.found("Not every server seals its backups", remedy=self._step)
+            text = "Not every server seals its backups (adds the zone's keys, and encrypts them)"
+            yield UNSEALED.found(text, remedy=self._step)

@@ -200,7 +200,9 @@ def test_why_hides_the_hosts_of_others(zone):
     vm = zone.create()
     for rule in zone.known.rules.rules:
         zone.call("acl.delrule", rule.oid)
-    assert [it.text for it in zone.explained("vm.why", vm)] == ["There is no host that you may use"]
+    assert [it.text for it in zone.explained("vm.why", vm)] == [
+        "There is no host that you may use. Ask an administrator for one"
+    ]
 
 
 def add_networks(zone, *sizes):

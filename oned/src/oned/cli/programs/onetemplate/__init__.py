@@ -1,6 +1,7 @@
 """Declares ``onetemplate``, which manages VM templates.
 
-``commands`` adds ``instantiate``, and ``user_inputs`` prompts for the values that a template needs.
+``commands`` adds ``instantiate`` and ``delete``. ``user_inputs`` prompts for the values that a
+template needs, and ``deleting`` reports the images that outlive one.
 """
 
 from __future__ import annotations
@@ -8,7 +9,6 @@ from __future__ import annotations
 from oned.cli.declare import ownership, vm_options
 from oned.cli.declare.parameters import Argument, Flag
 from oned.cli.declare.program import (
-    DELETE,
     RENAME,
     UPDATE,
     Column,
@@ -20,7 +20,7 @@ from oned.cli.declare.program import (
 )
 from oned.cli.declare.values import local_time
 
-_RECURSIVE = Flag("-R", "--recursive", "Do the same to the images of its disks")
+RECURSIVE = Flag("-R", "--recursive", "Do the same to the images of its disks")
 
 PROGRAM = Program(
     noun="template",
@@ -49,15 +49,14 @@ PROGRAM = Program(
             "Copy {one}.",
             "cloned",
             On.ONE,
-            parameters=(Argument("name"), _RECURSIVE),
+            parameters=(Argument("name"), RECURSIVE),
             prints="ID",
         ),
-        DELETE._replace(parameters=(_RECURSIVE,)),
         UPDATE,
         RENAME,
         ownership.CHGRP,
         ownership.CHOWN,
-        ownership.CHMOD._replace(parameters=(*ownership.CHMOD.parameters, _RECURSIVE)),
+        ownership.CHMOD._replace(parameters=(*ownership.CHMOD.parameters, RECURSIVE)),
         *ownership.locks("Template"),
     ),
     lists=("TEMPLATE/DISK", "TEMPLATE/NIC"),

@@ -73,7 +73,8 @@ COMMANDS = (
     Command(
         "disk-attach",
         "Add a disk to a VM that is running or powered off.\n\n"
-        "Give --image, or one DISK in a file or a pipe.",
+        "Give --image, or one DISK in a file or a pipe. For an empty disk of 1 GB:\n"
+        "echo 'DISK = [ TYPE = fs, SIZE = 1024 ]' | onevm disk-attach web",
         "Attaching disk",
         On.ONE,
         method="attach",

@@ -45,12 +45,14 @@ def _object(_context: click.Context, _option: click.Parameter, text: str | None)
 
 
 def _print_text(record: dict[str, Any]) -> None:
-    """Print a record's time, author and call, and then a line for each change or else object."""
+    """Print a record's time, author and call, a line for each change or object, and any cause."""
     refusal = f", refused: {record['error']}" if "error" in record else ""
     action = record["parameters"].get("action")
     call = f"{record['call']} {action}" if action else record["call"]
     details = [*sentences.of_changes(record)] or map(sentences.title, record["objects"])
     heading = f"{record['time']} {sentences.author(record)}: {call}{refusal}"
+    if refusal:
+        details = [*details, sentences.of_refusal(record["call"], record["error"])]
     for line in (heading, *(f"  {detail}" for detail in details)):
         echo("".join(char if char.isprintable() else ascii(char)[1:-1] for char in line))
 

@@ -26,6 +26,10 @@ from oned.model.calls.failures import Code, FailureKind
 
 EXIT_PROBLEMS = 1
 
+_NOT_ABOUT_A_FAILOVER = (
+    'A problem that is "not about a failover" does not keep another server from taking over. It'
+    " changes the exit code only with --all."
+)
 _LISTS = ("SERVERS/SERVER", "FINDING", "SKIPPED/TEXT")
 
 
@@ -80,6 +84,8 @@ def check(
         _print(result)
         if result.problems or not is_blind:
             echo(f"{zone.findtext('NAME')}: {_summary(result)}")
+        if result.problems > result.of_failover().problems:
+            echo(_NOT_ABOUT_A_FAILOVER, err=True)
     if is_blind and not result.problems:
         raise CommandError(
             f"Zone {number} could not be checked: no server that answers reports its fitness."

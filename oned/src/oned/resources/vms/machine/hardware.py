@@ -29,7 +29,7 @@ from oned.resources.settings.vm_settings.defaults import PINNED
 from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm, cached_by_spec
 from oned.template import Template, Vector
-from oned.template.schema import near_miss
+from oned.template.schema import misspelling_hint, near_miss
 from oned.template.types import BadValue
 
 VNC_PASSWORD_BYTES = 8
@@ -97,10 +97,17 @@ def check_capacity(given: Template) -> None:
         try:
             attributes.SINGLES[name].parse(given.get(name))
         except BadValue as error:
+            advice = f"Give {error}"
+            reason = f"{name} must be {error.brief}"
+            if not given.get(name):
+                others = (other for other in given.names() if other not in attributes.SINGLES)
+                hint = misspelling_hint(others, name)
+                advice = f"It is missing{hint or '.'} Set {name} or --{name.lower()} to {error}"
+                reason = f"{name} is missing, and must be {error.brief}"
             raise internal_error(
-                f"{name} attribute must be a positive {expected} value. Give {error}",
+                f"{name} attribute must be a positive {expected} value. {advice}",
                 attribute=name,
-                reason=f"{name} must be {error.brief}",
+                reason=reason,
             ) from None
 
 

@@ -25,7 +25,7 @@ from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links, routers, security
 from oned.template import Vector, types
-from oned.template.schema import nth
+from oned.template.schema import misspelling_hint, nth
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 DERIVED = (
@@ -246,8 +246,11 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
                 "NETWORK_MODE = auto is not for aliases or PCI devices. Name a network",
                 attribute="NETWORK_MODE",
             )
-        raise not_supported("A NIC without NETWORK or NETWORK_ID", attribute="NETWORK_ID")
-    network = draft.edit(Network, references.find_id(draft.call, Network.KIND, nic, vm.uid))
+        refusal = not_supported("A NIC without NETWORK or NETWORK_ID")
+        hint = misspelling_hint(nic, "NETWORK", "NETWORK_ID") or ". Name a network"
+        raise action_error(refusal.text + hint, attribute="NETWORK_ID")
+    oid = references.find_id(draft.call, Network.KIND, nic, vm.uid, advises=True)
+    network = draft.edit(Network, oid)
     draft.call.authorize(needs(Right.USE, network, Network.KIND))
     return network
 

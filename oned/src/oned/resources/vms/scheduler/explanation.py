@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from oned.manual import cite
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
@@ -144,7 +145,11 @@ class _Survey:
         elif state is not State.PENDING and not self._vm.resched:
             yield _note(f"The VM is in state {state.name}, and does not wait for a host")
         if not self._names:
-            yield _note("There is no host that you may use")
+            if self._call.caller.is_admin:
+                advice = f"Add one: see {cite('add-a-host')}"
+            else:
+                advice = "Ask an administrator for one"
+            yield _note(f"There is no host that you may use. {advice}")
         if best := self._best:
             name = self._names.get(best.host, "")
             chosen = {"host_id": best.host, "hostname": name, "ds_id": best.datastore}

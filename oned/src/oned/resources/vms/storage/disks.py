@@ -23,7 +23,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import forgotten_guests, new_images
 from oned.template import Template
-from oned.template.schema import nth
+from oned.template.schema import misspelling_hint, nth
 from oned.template.types import bare
 
 ATTACHED = "ATTACH_SEQ"
@@ -259,8 +259,9 @@ def _volatile(disk: dict[str, str], origin: Origin) -> None:
     """Validate a disk without an image, and fill in its FORMAT, DRIVER and other items in place."""
     kind = disk["TYPE"] = bare(disk.get("TYPE", ""))
     if kind.lower() not in {"fs", "swap"}:
+        hint = misspelling_hint(disk, "IMAGE", "IMAGE_ID", "TYPE")
         raise internal_error(
-            f"Unknown disk type {kind[:20]}. Set IMAGE, IMAGE_ID, TYPE=fs or TYPE=swap",
+            f"Unknown disk type {kind[:20]}. Set IMAGE, IMAGE_ID, TYPE=fs or TYPE=swap{hint}",
             attribute="TYPE",
         )
     if "SIZE" not in disk:
