@@ -56,6 +56,8 @@ QUESTIONS = {
     "limit cpu and memory per user": "how-to/quotas",
     "which ports need to be open": "how-to/open-host-ports",
     "where are the logs": "how-to/troubleshooting",
+    "VM has no network": "how-to/troubleshooting",
+    "what happens when a host dies": "how-to/survive-host-failures",
     "maintenence": "how-to/drain-a-host",
     "snapsh": "how-to/snapshots",
     "OneZoneNoLeader": "runbooks/OneZoneNoLeader",

@@ -13,7 +13,7 @@ const FIELD_BOOSTS = { title: 5, keywords: 3, introduction: 2, headings: 2.5, te
 const FILLERS = new Set(
   `a about an and are as at be by can could do does for from get how i in into is it its me my of on
    or our should so that the their this to use using want we what when where which with you your
-   configure setup too very`.split(/\s+/),
+   configure setup too very happens`.split(/\s+/),
 );
 
 /** People's words, each with the word that the manual uses. Both pages and questions are translated. */
@@ -35,6 +35,9 @@ const SYNONYMS = Object.entries({
   memory: /\bram\b/g,
   delete: /\b(remove|destroy)\b/g,
 });
+
+/** A question with one of these phrases describes a fault, so it also asks for "troubleshooting". */
+const SYMPTOM = /\b(not (work|respond|answer|reachable)|has no|cannot|can't|won't|doesn't|broken|unreachable|refused)/i;
 
 /** @type {(word: string) => string} */
 let stem;
@@ -132,7 +135,7 @@ function answer(question) {
   const isUnknown = (/** @type {string} */ term) => !countPages(term);
   const name = /^[a-z0-9]+([_.][a-z0-9]+)+$/.exec(question.trim().toLowerCase())?.[0] ?? "";
   /** @type {Hit[]} */
-  const hits = index.search(question, {
+  const hits = index.search(SYMPTOM.test(question) ? `${question} troubleshooting` : question, {
     // Somebody who types only a name, such as one.vm.allocate, does not mean its parts.
     tokenize: (/** @type {string} */ text) => (countPages(stem(name)) ? [name] : split(text)),
     boost: FIELD_BOOSTS,

@@ -18,7 +18,8 @@ from tools import javascript
 _WEIGHTS = {
     "docs/how-to/*": 1.0,
     "docs/tutorial/*": 0.75,
-    "docs/runbooks/*": 0.5,
+    "docs/reference/requirements.md": 0.9,
+    "docs/runbooks/*": 0.6,
     "docs/reference/upgrade-notes/*": 0.15,
     "docs/development/*": 0.15,
     "docs/README.md": 0.1,
