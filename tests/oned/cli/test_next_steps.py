@@ -2,12 +2,10 @@
 
 import json
 import os
-import sys
 
-import click
 import pytest
 
-from oned.cli import confirmation, settings
+from oned.cli import settings
 from oned.cli.command import print_next_step
 from oned.cli.programs.onezone import audit
 from oned.errors import OnedError
@@ -69,17 +67,6 @@ async def test_only_a_network_that_the_caller_may_use_is_suggested(typed, tmp_pa
 def test_a_fixed_refusal_is_followed_by_a_command(capsys, text, command):
     print_next_step(OnedError(f"[one.vm.action] {text}"))
     assert command in capsys.readouterr().err
-
-
-@pytest.mark.parametrize(
-    ("is_terminal", "answer", "expected"),
-    [(True, False, True), (True, True, False), (False, False, False)],
-)
-def test_only_a_user_at_a_terminal_can_decline(monkeypatch, is_terminal, answer, expected):
-    monkeypatch.setattr(sys.stdin, "isatty", lambda: is_terminal)
-    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
-    monkeypatch.setattr(click, "confirm", lambda *_args, **_kwargs: answer)
-    assert confirmation.declines("Go on?") is expected
 
 
 def test_the_oned_conf_of_a_local_zone_implies_its_variables(tmp_path, monkeypatch):

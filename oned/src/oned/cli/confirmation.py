@@ -21,14 +21,6 @@ def confirm_option(about: str = "Confirm without being asked", *aliases: str) ->
     return click.option("--confirm", "--yes", *aliases, cls=ConfirmOption, is_flag=True, help=about)
 
 
-def declines(question: str) -> bool:
-    """Ask a yes-or-no question, and return True for no. Without a terminal, return False.
-
-    This is for commands that scripts have always run without ``--confirm``.
-    """
-    return sys.stdin.isatty() and sys.stderr.isatty() and not agrees(question)
-
-
 def agrees(question: str = "Go on?") -> bool:
     """Ask a yes-or-no question on the terminal. Return False if standard input is no terminal."""
     return sys.stdin.isatty() and click.confirm(question, err=True)

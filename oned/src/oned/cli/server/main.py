@@ -586,7 +586,7 @@ def demo(directory: Path, zones: int, *, examples: bool) -> None:
     """Start a cloud on this machine: three servers, simulated hosts and running VMs.
 
     It needs no root, and listens on free loopback ports. Run it again to restart stopped servers;
-    "oned zone down" stops them.
+    "oned zone down --dir zone" stops them.
     """
     from oned.cli.server import local_demo  # noqa: PLC0415
 

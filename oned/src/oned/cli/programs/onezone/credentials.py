@@ -7,7 +7,6 @@ import time
 import click
 
 from oned.cli.command import ResourceCommand
-from oned.cli.confirmation import confirm_option, declines
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -19,10 +18,6 @@ from oned.manual import cite
 
 _STALL_SECONDS = 120
 """How long the command waits for a conversion that makes no progress."""
-
-_QUESTION = """\
-This cannot be undone, and applies to all zones of a federation. Afterwards, tokens and second
-factors cannot be read without one_key. Protect the credentials?"""
 
 _OLDER_COPIES = f"""\
 Older backups, archives and MySQL binary logs still hold unsalted password hashes, and
@@ -37,18 +32,14 @@ for them."""
 
 @click.command("protect-credentials", cls=ResourceCommand)
 @zone_argument(is_harmless=always)
-@confirm_option()
 @connected
-def protect_credentials(session: Session, *, zoneid: str, confirm: bool) -> None:
+def protect_credentials(session: Session, *, zoneid: str) -> None:
     """Store passwords with a slow, salted hash, and encrypt other credentials with one_key.
 
-    This applies to the whole federation, and cannot be undone, so on a terminal the command asks
-    first. It waits until this zone has converted its credentials, and is safe to interrupt and to
-    repeat.
+    This applies to the whole federation, and cannot be undone. The command waits until this zone
+    has converted its credentials, and is safe to interrupt and to repeat.
     """
     zone = session.identify(ZONE, zoneid)
-    if not confirm and declines(_QUESTION):
-        raise CommandError("Nothing was changed.")
     outages.through_outages(lambda: session.call("one.zone.protectcredentials", zone))
     _wait_until_converted(session, zone)
     echo(f"The credentials of zone {zone} are protected.")
