@@ -39,7 +39,7 @@ QUESTIONS = {
     "renew SSL certificate": "how-to/renew-certificates",
     "active directory": "how-to/ldap",
     "enable 2FA": "how-to/second-factor",
-    "open a port in the firewall": "how-to/security-groups",
+    "open a port for a vm": "how-to/security-groups",
     "vlan": "how-to/network-drivers",
     "gpu passthrough": "how-to/numa-and-pci",
     "upload iso": "how-to/install-from-an-iso",

@@ -26,7 +26,7 @@ ALLOWED = {
         "api/steps/answer.py": (1, "it avoids repeating a text"),
         "cli/client.py": (1, "it only adds advice to the reason of an HTTP status"),
         "cli/programs/onehost/root_login.py": (2, "it reads the output of ssh and sudo"),
-        "cli/command.py": (2, "click's errors have only their text; a topic's title is its key"),
+        "cli/command.py": (4, "click's errors have only their text, and the rest only adds help"),
         "cli/topics.py": (2, "a topic's title is its key"),
         "fitness/production.py": (1, "servers of 0.6 send a remedy without a code"),
         "cli/server/draining.py": (1, "it avoids repeating a text"),

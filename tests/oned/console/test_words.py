@@ -11,6 +11,8 @@ from oned.console.submits import FORMS
 from tests.console import words
 from tests.oned.console.browser import describe
 
+_SYNTAX = 'NAME = "value"'
+"""The example that the editor of a template's text shows after a syntax error."""
 _QUOTED = {"hidden", "lines", "password", "select", "suggest", "check", "several"}
 """Controls whose value is not shown, or is the user's own text."""
 
@@ -63,5 +65,5 @@ async def test_every_form_speaks_plainly(admin, one):
             shown += [await describe(admin, name, *target, **{field["name"]: it}) for it in answers]
         for text in {it for each in shown for it in texts_of(each)}:
             if not text.startswith("There is no "):  # Such an object has no name.
-                found |= dict.fromkeys(words.faults(text), name)
+                found |= dict.fromkeys(words.faults(text.replace(_SYNTAX, "")), name)
     assert not found, "\n".join(f"{name}: {fault}" for fault, name in found.items())
