@@ -12,6 +12,7 @@ and ``kubernetes``. They name ``preparations``, and ``groups`` of source files, 
 """
 
 from collections.abc import Collection
+from functools import cache
 
 from tests.parts.full_hosts import FULL_HOSTS
 from tests.parts.hosts import HOSTS
@@ -56,7 +57,13 @@ def may_have(part: Part, file: str, markers: Collection[str] = ()) -> bool:
 
 def part_of(test_id: str, markers: Collection[str]) -> str:
     """Return the name of the part that runs a test."""
-    for _, name, start, later in _PREFIXES:
+    for _, name, start, later in _prefixes_of(test_id.partition("::")[0]):
         if test_id.startswith(start) and later in test_id:
             return name
     return "processes" if "integration" in markers else "unit"
+
+
+@cache
+def _prefixes_of(file: str) -> list[tuple[int, str, str, str]]:
+    """Return the prefixes that can match a test of this file, the longest first."""
+    return [it for it in _PREFIXES if file.startswith(it[2]) or it[2].startswith(file)]
