@@ -6,6 +6,7 @@ import re
 import subprocess
 import tomllib
 import zipfile
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -86,20 +87,31 @@ def test_the_operator_knows_this_release():
     assert ZONE_LEVELS[version.major, version.minor] == LATEST
 
 
+@pytest.fixture(scope="module")
+def wheel_of(tmp_path_factory):
+    """Return the path of a project's wheel, which is built once."""
+
+    @cache
+    def build(project):
+        directory = str(tmp_path_factory.mktemp("wheel"))
+        (path,) = WheelBuilder(str(project)).build(directory=directory, versions=["standard"])
+        return path
+
+    return build
+
+
 @pytest.mark.parametrize("folder", ["oned", "operator"])
-def test_wheels_contain_the_licence(folder, tmp_path):
-    (path,) = WheelBuilder(str(ROOT / folder)).build(directory=str(tmp_path), versions=["standard"])
-    with zipfile.ZipFile(path) as wheel:
+def test_wheels_contain_the_licence(folder, wheel_of):
+    with zipfile.ZipFile(wheel_of(ROOT / folder)) as wheel:
         (name,) = (each for each in wheel.namelist() if each.endswith("/licenses/LICENSE"))
         assert wheel.read(name) == (ROOT / "LICENSE").read_bytes()
 
 
-def test_wheels_contain_the_manual_also_if_built_from_the_sdist(tmp_path):
+def test_wheels_contain_the_manual_also_if_built_from_the_sdist(tmp_path, wheel_of):
     (sdist,) = SdistBuilder(str(ROOT / "oned")).build(directory=str(tmp_path))
     subprocess.run(["tar", "-xf", sdist, "-C", tmp_path], check=True)
     source = Path(sdist.removesuffix(".tar.gz"))
     for project in (ROOT / "oned", source):
-        (path,) = WheelBuilder(str(project)).build(directory=str(tmp_path), versions=["standard"])
-        with zipfile.ZipFile(path) as wheel:
+        with zipfile.ZipFile(wheel_of(project)) as wheel:
             names = [name for name in wheel.namelist() if name.startswith("oned/manual/docs/")]
         assert sorted(names) == sorted(f"oned/manual/docs/{page}.md" for page in pages.paths())

@@ -24,10 +24,15 @@ def declared(*, pod_stays: int = 0, **spec) -> World:
     return world
 
 
+_READY: list[World] = []
+
+
 async def ready() -> World:
-    world = declared(replicas=3)
-    await settle(world)
-    return world
+    """Return a copy of a zone of three servers at rest."""
+    if not _READY:
+        await settle(world := declared(replicas=3))
+        _READY.append(world)
+    return _READY[0].fork()
 
 
 def recorded(world: World, kind: str = "Warning") -> set[str]:

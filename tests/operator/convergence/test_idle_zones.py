@@ -57,16 +57,25 @@ def set_password(world: CachedWorld, password: bytes) -> None:
     world.put("Secret", "onezone-db", {"data": {"password": base64.b64encode(password).decode()}})
 
 
+_SETTLED: dict[str, CachedWorld] = {}
+
+
+async def settled(**spec: object) -> CachedWorld:
+    """Return a copy of a zone at rest."""
+    if repr(spec) not in _SETTLED:
+        world = CachedWorld()
+        for name in "abc":
+            add_node(world, name)
+        set_password(world, b"first")
+        world.declare(replicas=3, **spec)
+        await settle(world)
+        _SETTLED[repr(spec)] = await with_fitness(world)
+    return _SETTLED[repr(spec)].fork()
+
+
 async def idle(**spec: object) -> Operator:
     """Return the operator of a zone whose turn has just passed."""
-    world = CachedWorld()
-    for name in "abc":
-        add_node(world, name)
-    set_password(world, b"first")
-    world.declare(replicas=3, **spec)
-    await settle(world)
-    await with_fitness(world)
-    operator = Operator(world)
+    operator = Operator(await settled(**spec))
     await operator.look(LOOKS_A_MINUTE)
     operator.passes.clear()
     while not operator.passes:

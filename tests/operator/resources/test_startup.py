@@ -17,7 +17,7 @@ from onezone_operator.resources import servers, startup
 from onezone_operator.resources.metadata import digest
 from onezone_operator.resources.pod import build_pod_template
 from tests.operator.support.facts import build_zone
-from tests.operator.support.settling import grown, settle
+from tests.operator.support.settling import grow, settle
 from tests.operator.support.specs import SPECS
 from tests.operator.support.world import World
 
@@ -93,7 +93,7 @@ async def test_an_upgrade_of_the_operator_restarts_no_server(monkeypatch, change
 
     with monkeypatch.context() as patch:
         patch.setattr(servers, "build_pod_template", build_former)
-        world = await grown()
+        world = await grow()
     before = pods(world)
     world.declare(**change)
     await settle(world)

@@ -42,7 +42,18 @@ async def settle(world: World, passes: int = PASSES_MAX) -> int:
     raise AssertionError(f"not settled: {status.plan} {world.members} {status.conditions}")
 
 
+_GROWN: dict[int, World] = {}
+
+
 async def grown(replicas: int = 3) -> World:
+    """Return a copy of a zone at rest. All copies of one size have the same keys."""
+    if replicas not in _GROWN:
+        _GROWN[replicas] = await grow(replicas)
+    return _GROWN[replicas].fork()
+
+
+async def grow(replicas: int = 3) -> World:
+    """Create a zone and bring it to rest. Use this while the operator is patched."""
     world = World()
     world.declare(replicas=replicas)
     await settle(world)
