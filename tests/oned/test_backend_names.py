@@ -23,6 +23,8 @@ EXCEPTIONS = {
 WORDS = re.compile(
     r"ceph(?:-fuse)?|rbd|rados|pooled|has_pool|in_pool|is_central|pool_name", re.IGNORECASE
 )
+LOWER_CASE_WORDS = re.compile(WORDS.pattern)
+"""Searches several times faster than a pattern that ignores case."""
 
 
 def sources():
@@ -35,7 +37,7 @@ def sources():
 
 def words_in_code(text):
     """Return the ``WORDS`` outside of docstrings and comments, where Ceph may be an example."""
-    if not WORDS.search(text):
+    if not LOWER_CASE_WORDS.search(text.lower()):
         return []
     tree = ast.parse(text)
     for node in ast.walk(tree):

@@ -43,8 +43,8 @@ class Passes:
             await self.ran.wait_for(lambda: self.count >= count)
 
 
-def queue(passes):
-    return Wakeups(passes, concurrent_passes=4, backoff_max_seconds=1.0)
+def queue(passes, backoff_max_seconds=1.0):
+    return Wakeups(passes, concurrent_passes=4, backoff_max_seconds=backoff_max_seconds)
 
 
 async def test_wakeups_during_a_pass_are_one_more_pass():
@@ -76,7 +76,7 @@ async def test_pass_is_repeated_after_its_time():
 @pytest.mark.parametrize("error", [Unavailable("no answer"), RuntimeError("a bug")])
 async def test_errors_end_a_pass_and_not_the_queue(error):
     passes = Passes(error)
-    wakeups = queue(passes)
+    wakeups = queue(passes, backoff_max_seconds=0.01)
     wakeups.wake("a", "zone")
     await passes.wait_until(2)
     await wakeups.stop()

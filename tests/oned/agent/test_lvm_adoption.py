@@ -48,6 +48,7 @@ def tags(pair):
 
 
 @pytest.mark.parametrize("is_stored", [False, True])
+@pytest.mark.usefixtures("virtual_time")
 async def test_only_the_host_of_a_vm_holds_its_pool(pair, is_stored):
     guest = OldGuest(pair, "_s0", "_one_s1", "_one_backup", "_one_backup_3", "0_one_backup")
     await do(pair.hosts[0], *(guest.adopt(is_stored=is_stored) for _ in range(2)))

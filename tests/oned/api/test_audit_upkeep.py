@@ -65,7 +65,10 @@ async def trim(trail):
     await trail.auditor.trim()
 
 
-async def test_a_follower_has_its_notes_stored_once_even_if_an_answer_is_lost(zone, logged):
+async def test_a_follower_has_its_notes_stored_once_even_if_an_answer_is_lost(
+    zone, logged, monkeypatch
+):
+    monkeypatch.setattr("oned.api.leader._WAIT_SECONDS", 0.1)
     (leader, database), (follower, _) = [(Trail(api), its) for api, its in zone]
     await follower.call("system.version", who="oneadmin:guess", succeeds=False)
     await follower.call("serveradmin.info")

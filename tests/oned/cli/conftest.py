@@ -9,6 +9,9 @@ import pytest
 
 from oned.cli.command import exit_code
 
+POLL = 0.002
+"""How many seconds a server may take to notice its shutdown."""
+
 
 class Refusal:
     """An answer that says no."""
@@ -43,7 +46,7 @@ class FrontEnd:
                 pass
 
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.thread = threading.Thread(target=self.server.serve_forever, args=(0.01,), daemon=True)
+        self.thread = threading.Thread(target=self.server.serve_forever, args=(POLL,), daemon=True)
         self.thread.start()
 
     @property

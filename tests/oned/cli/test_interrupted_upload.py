@@ -15,8 +15,9 @@ NO_MORE_DATA = (410, "The image does not wait for an upload", {})
 
 
 @pytest.fixture
-def send(front_end, tmp_path):
+def send(front_end, tmp_path, monkeypatch):
     """Upload a file to a server that gives these replies at ``/upload``."""
+    monkeypatch.setattr("time.sleep", lambda _seconds: None)
     front_end.answers |= {
         "one.image.allocate": 7,
         "one.image.info": "<IMAGE><STATE>1</STATE></IMAGE>",

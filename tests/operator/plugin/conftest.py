@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from onezone_operator.plugin import main as plugin
+from onezone_operator.plugin import transfer
 from tests.operator.support.kube_server import KubeServer
 from tests.operator.support.settling import grown
 
@@ -15,6 +16,7 @@ from tests.operator.support.settling import grown
 @pytest.fixture
 async def server(tmp_path, unused_tcp_port_factory, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(transfer, "POLL_SECONDS", 0.02)
     server = KubeServer(await grown(3))
     kubeconfig = await server.start(unused_tcp_port_factory(), tmp_path)
     monkeypatch.setenv("KUBECONFIG", str(kubeconfig))

@@ -47,6 +47,7 @@ async def run():
     return carry_out
 
 
+@pytest.mark.usefixtures("virtual_time")
 async def test_a_volume_is_active_from_its_vms_arrival_until_it_leaves(run, monkeypatch):
     known = {**storage.backends(), "other": (backend := Recorder())}
     monkeypatch.setattr(storage, "backends", lambda: known)
