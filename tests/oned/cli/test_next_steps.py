@@ -104,3 +104,10 @@ def test_the_audit_trail_explains_an_error_code(capsys):
     heading, cause = capsys.readouterr().out.splitlines()
     assert heading == "T ann (2): one.image.delete, refused: ACTION"
     assert cause.startswith("  The reason is not recorded. Possible causes: it is still in use")
+
+
+@pytest.mark.parametrize(("enable", "ending"), [(True, ".enable"), (False, ".enable disable")])
+def test_the_audit_trail_tells_disabling_from_enabling(capsys, enable, ending):
+    record = {"time": "T", "call": "one.zone.enable", "objects": [], "via": "server"}
+    audit._print_text(record | {"parameters": {"enable": enable}})
+    assert capsys.readouterr().out.endswith(f"{ending}\n")

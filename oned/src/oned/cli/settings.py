@@ -73,8 +73,7 @@ def _refuse_beside_local_zone(path: Path) -> None:
     if os.path.exists(home / "oned.conf"):  # noqa: PTH110
         place = shlex.quote(str(home))
         raise ConfigError(
-            f"{path}: no such file. For the local zone, put 'ONED_SERVER_NAME={home.name}"
-            f" ONED_VAR={place}/var' before this command, and add '-c {place}/oned.conf'"
+            f"{path}: no such file. For the local zone, add '-c {place}/oned.conf'"
         )
 
 

@@ -186,7 +186,7 @@ def _unseen(resource: Resource) -> str:
     """Return advice for a name that is not in the caller's list of objects."""
     advice = f"Check the name with 'one{resource.noun} list', which has only what you may see."
     if resource.noun == "vm":
-        return f"{advice} For a terminated VM, give its ID, which 'oneacct' shows."
+        return f"{advice} For a terminated VM, give its ID."
     if "USER" in (column.name for column in resource.program.columns):
         return f"{advice} If it is another user's, ask them to share it."
     return advice

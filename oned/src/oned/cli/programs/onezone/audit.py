@@ -48,6 +48,8 @@ def _print_text(record: dict[str, Any]) -> None:
     """Print a record's time, author and call, a line for each change or object, and any cause."""
     refusal = f", refused: {record['error']}" if "error" in record else ""
     action = record["parameters"].get("action")
+    if record["parameters"].get("enable") is False:  # The same method enables and disables.
+        action = "disable"
     call = f"{record['call']} {action}" if action else record["call"]
     details = [*sentences.of_changes(record)] or map(sentences.title, record["objects"])
     heading = f"{record['time']} {sentences.author(record)}: {call}{refusal}"
