@@ -91,6 +91,7 @@ INPUT_GROUPS = {
     "repository": (
         *("tools/", "lab/", "proof/", "benchmarks/", "tests/parts/", ".ci/", ".github/"),
         *("Makefile", "pyproject.toml", ".importlinter", ".gitignore", "LICENSE"),
+        "tests/unit_plugin.py",
     ),
 }
 """Prefixes of paths, by the name of their group."""
