@@ -27,7 +27,7 @@ _FAULTS = {
 # Commands, code and a template's text are quoted as they are. So is the ID below a name.
 _TEXTS = """(skipped) => {
   const root = document.querySelector("dialog[open]") ?? document.body;
-  const quoted = ["pre, code, .mono, textarea, .prose, .log", ...skipped].join();
+  const quoted = ["pre, code, .mono, textarea, .prose, .manual, .log", ...skipped].join();
   const isId = (it) => it.matches("small") && /^#\\d/.test(it.textContent) && it.previousSibling;
   const own = [...root.querySelectorAll("*")].filter((it) => !it.closest(quoted) && !isId(it));
   return own.flatMap((it) => [

@@ -41,6 +41,12 @@ def report(oid, state="follower", *, silent=(), **changed):
     }
 
 
+def test_a_former_leaders_outdated_report_does_not_make_a_second_leader():
+    reports = {0: report(0, "leader", term=1), 1: report(1)}
+    servers = zone.assemble(report(2, "leader", leader_id=2), reports, NOW)["servers"]
+    assert [server["role"] for server in servers] == ["follower", "follower", "leader"]
+
+
 TROUBLE = problems.TROUBLE.concern("s0 is odd", server="s0")
 
 

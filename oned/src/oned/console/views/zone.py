@@ -82,6 +82,9 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
     alone = {"id": own["server_id"], "name": own["name"], "voter": True}
     members = (leader or own)["members"] or [alone]
     servers = [_server(member, reports, own) for member in members]
+    for server in servers:
+        if server["role"] == "leader" and server.get("term", term) < term:
+            server["role"] = "follower"  # Its report is from before the last election.
     return {
         **problems.of_zone(_add_fitness(servers, [leader or own, own, *answers]), answers),
         "term": term,
