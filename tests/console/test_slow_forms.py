@@ -56,8 +56,14 @@ def test_a_slow_preview_is_awaited_and_ends_with_its_dialog(demo, visit):
 
 def test_a_form_opens_although_its_server_freezes(demo, visit):
     admin = visit(demo.url, demo.session)
+    # The servers share a port, so any of them may serve the page. Freeze that one, as the leader.
+    admin.go("zone", "serves this page")
+    own = admin.page.locator(".server", has_text="serves this page")
+    if (leader := own.get_attribute("data-name")) != demo.leader():
+        own.get_by_role("button").click()
+        admin.page.get_by_role("dialog").get_by_role("button", name="Make leader").click()
+    expect(admin.page.locator(".server.leader")).to_have_attribute("data-name", leader)
     admin.go("hosts", "Hosts")
-    leader = demo.leader()
     demo.send(signal.SIGSTOP, leader)
     try:
         admin.button("Add host").click()

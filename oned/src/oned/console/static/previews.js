@@ -31,13 +31,15 @@ export const isUnreachable = ({ status }) => status === 0 || status === 503;
  * @param {() => boolean} isWanted Once it returns false, the request is aborted and not retried.
  */
 export async function requestPreview(body, isWanted) {
-  const deadline = Date.now() + RETRY_MS;
+  const asked = Date.now();
+  const deadline = asked + RETRY_MS;
   let timeoutFactor = 1;
   for (;;) {
     const controller = new AbortController();
     const started = Date.now();
     const poll = setInterval(() => {
-      const timeout = live.isOpenSince(started) ? TIMEOUT_MS : SILENT_TIMEOUT_MS;
+      // Once a server has fallen silent, later attempts may reach it too, so none waits for long.
+      const timeout = live.isOpenSince(asked) ? TIMEOUT_MS : SILENT_TIMEOUT_MS;
       if (!isWanted() || Date.now() - started > timeoutFactor * timeout) controller.abort();
     }, POLL_MS);
     const answer = await request("POST", "form", body, undefined, controller.signal);
