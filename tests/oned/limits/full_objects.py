@@ -94,6 +94,7 @@ def virtual_machines(zone):
     grow(zone, range(2 * NICS_MAX))
     zone.view("placement", id=vm)
     zone("vm.why", vm)
+    zone("vm.ha", vm)
     zone("vm.resize", vm, "MEMORY=2", False)
     group = zone("vmgroup.allocate", "NAME=g ROLE=[NAME=r]")
     action = zone("vm.schedadd", vm, "SCHED_ACTION=[ACTION=reboot, TIME=+99999]")
@@ -408,6 +409,8 @@ def clusters_and_hosts(zone):
     zone.admin("hostpool.monitoring", -1)
     for noun, oid in members:
         zone.admin(f"cluster.del{noun}", cluster, oid)
+    zone.admin("host.flush", 0)
+    zone.admin("host.maintenance", 0)
     zone.admin("host.status", 1, 1)
     common(zone, "cluster", cluster, ADMIN)
     common(zone, "host", 1, ADMIN)

@@ -47,7 +47,8 @@ def test_no_turn_is_long(zone, name):
     assert wanted - zone.turns.keys() - _EXCUSED == set()
     longest = sorted(zone.turns.items(), key=lambda item: item[1], reverse=True)
     print(*[f"{subject}: {work // MILLISECOND} ms" for subject, (work, _) in longest[:4]], sep=", ")
-    assert not [f"{subject}: {where}" for subject, (work, where) in longest if work > TURN_MAX]
+    too_long = [f"{subject}: {where}" for subject, (work, where) in longest if work > TURN_MAX]
+    assert not too_long, "\n".join(too_long)
 
 
 @pytest.mark.integration

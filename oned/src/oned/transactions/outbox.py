@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection
+from functools import partial
 from typing import Protocol
 
 import structlog
@@ -46,7 +47,8 @@ class Outbox:
 
     def __init__(self, services: TransactionServices) -> None:
         self._services = services
-        self.hooks = Followed(services.database, Hook.KIND.table, queue.subscriptions)
+        load = partial(queue.subscriptions, parsed={})
+        self.hooks = Followed(services.database, Hook.KIND.table, load)
         self.backlog: Counter[int] = Counter()
         self.listener: CallListener | None = None
 

@@ -70,11 +70,20 @@ QUEUE = Table(
 )
 
 
-def subscriptions(reader: Reader) -> Subscriptions:
-    """Load all hooks, grouped by the method or state that triggers them."""
+def subscriptions(reader: Reader, parsed: dict[str, Hook] | None = None) -> Subscriptions:
+    """Load all hooks, grouped by the method or state that triggers them.
+
+    ``parsed`` has the hooks of the previous call by their bodies, and is updated. With it, a change
+    of one hook does not parse all others again, which may be more than the cache of objects holds.
+    """
+    parsed = {} if parsed is None else parsed
+    rows = reader.rows(f"SELECT body FROM {Hook.KIND.table} ORDER BY oid")  # noqa: S608
+    bodies = [str(body) for (body,) in rows]
+    hooks = {body: parsed.get(body) or Hook.parse(body) for body in bodies}
+    parsed.clear()
+    parsed.update(hooks)
     by_trigger: dict[str, list[Hook]] = {}
-    for (body,) in reader.rows(f"SELECT body FROM {Hook.KIND.table} ORDER BY oid"):  # noqa: S608
-        hook = Hook.parse(str(body))
+    for hook in hooks.values():
         by_trigger.setdefault(hook.trigger, []).append(hook)
     return by_trigger
 
