@@ -72,9 +72,7 @@ def _refuse_beside_local_zone(path: Path) -> None:
     home = Path(login).absolute().parent / "server-0"
     if os.path.exists(home / "oned.conf"):  # noqa: PTH110
         place = shlex.quote(str(home))
-        raise ConfigError(
-            f"{path}: no such file. For the local zone, add '-c {place}/oned.conf'"
-        )
+        raise ConfigError(f"{path}: no such file. For the local zone, add '-c {place}/oned.conf'")
 
 
 def _of_local_server(directory: Path) -> dict[str, str]:
