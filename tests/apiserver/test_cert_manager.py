@@ -149,8 +149,8 @@ def load(folder: Path, chain: bytes, key: bytes, authority: bytes) -> tls.Materi
 def replace_authority(lab: Lab) -> None:
     """The three steps of docs/reference/certificates.md.
 
-    Files reach servers at different times: whoever has those of one step accepts whoever has those
-    of the next, and the other way round.
+    Files reach servers at different times, so servers that are one step apart must accept each
+    other.
     """
     secret = f"/api/v1/namespaces/{NAMESPACE}/secrets/signing"
     first, second = Authority("first"), Authority("second")

@@ -111,3 +111,10 @@ def test_the_audit_trail_tells_disabling_from_enabling(capsys, enable, ending):
     record = {"time": "T", "call": "one.zone.enable", "objects": [], "via": "server"}
     audit._print_text(record | {"parameters": {"enable": enable}})
     assert capsys.readouterr().out.endswith(f"{ending}\n")
+
+
+def test_a_missing_default_oned_conf_names_the_way_to_a_local_zone(tmp_path, monkeypatch):
+    monkeypatch.delenv("ONE_AUTH", raising=False)
+    monkeypatch.setattr("oned.config.reader.CONFIG_PATH", str(path := tmp_path / "oned.conf"))
+    with pytest.raises(OnedError, match=r"name a server instead: -c zone/server-0/oned\.conf"):
+        settings.settings(path)

@@ -367,7 +367,7 @@ def read_body(reader: Reader, kind: Kind, oid: int) -> tuple[Header, str] | None
 
 
 def all_named(reader: Reader, kind: Kind, name: str) -> list[int]:
-    """Return the IDs of the objects called ``name``, whoever owns them."""
+    """Return the IDs of the objects called ``name``, regardless of their owner."""
     matches = reader.rows(*rows.select(kind.table, "oid", by="name")(name))
     return sorted(int(match[0] or 0) for match in matches)
 
