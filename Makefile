@@ -118,6 +118,7 @@ bench.throughput = $(RUN) benchmarks
 bench.turns      = $(RUN) benchmarks.turns
 bench.compare    = $(RUN) benchmarks.compare $(or $(AGAINST),HEAD)
 bench.overhead   = $(RUN) benchmarks.overhead
+bench.images     = $(RUN) benchmarks.images
 bench.outages    = $(RUN) lab.apt ip && $(RUN) benchmarks.outages
 bench.stability  = $(RUN) lab.apt ip && $(RUN) benchmarks.stability
 bench.scale      = $(RUN) benchmarks.large_zone
@@ -132,7 +133,7 @@ bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
 bench.metrics    = $(RUN) benchmarks.cloud_metrics
 bench.logins     = $(RUN) benchmarks.logins
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, outages, stability, scale, fleet, recovery, cloud, migration, firewall, import, federation, console, metrics, logins or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, stability, scale, fleet, recovery, cloud, migration, firewall, import, federation, console, metrics, logins or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)

@@ -16,7 +16,7 @@ from benchmarks import chart, machine, ratios
 from benchmarks.plan import FULL, QUICK
 from benchmarks.run import WORKLOADS, all_systems, run
 from lab.processes import BenchmarkError
-from lab.results import BENCHMARKS, save
+from lab.results import save
 
 CPUS = 2
 
@@ -53,11 +53,10 @@ def main() -> None:
         directory = Path(name)
         found = machine.describe(directory, cpus)
         results = run(systems, QUICK if asked.quick else FULL, only, directory)
-    tables = [*results.tables, ratios.table(results.values)]
-    text = "\n\n".join(["\n".join(found.lines()), *map(str, tables)]) + "\n"
-    print(text)
+    found.report(
+        "throughput", *results.tables, ratios.table(results.values), write=asked.write_table
+    )
     if asked.write_table:
-        save(BENCHMARKS / "throughput.md", text)
         save(chart.PATH, chart.draw(results.values))
     print(f"benchmarks: {(time.monotonic() - started) / 60:.0f} minutes")
 

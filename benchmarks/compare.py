@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 
-from benchmarks import together
+from benchmarks import machine, together
 from benchmarks.plan import Values
 from benchmarks.run import WORKLOADS, say
 from benchmarks.tables import Table
@@ -97,7 +97,11 @@ def main() -> int:
     how = parser.add_mutually_exclusive_group()
     how.add_argument("--only", nargs="+", choices=measured, default=measured)
     how.add_argument("--together", action="store_true", help="both at once, for a noisy machine")
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     asked = parser.parse_args()
+    if asked.write_table and (asked.together or asked.only != measured):
+        parser.error("--write-table needs all workloads, in turns")
+    where = machine.describe(Path(tempfile.gettempdir()), machine.pin(2))
     with tempfile.TemporaryDirectory(prefix="oned-earlier-") as folder:
         history.extract(asked.commit, Path(folder))
         if asked.together:
@@ -105,7 +109,8 @@ def main() -> int:
         else:
             old, new = in_turns(Path(folder), asked.runs, asked.only)
     table, worse = judge(old, new)
-    print(f"{table}\n\nworse than {asked.commit}: {', '.join(worse) or 'nothing'}")
+    verdict = f"worse than {asked.commit}: {', '.join(worse) or 'nothing'}"
+    where.report("compared", table, verdict, write=asked.write_table)
     return 1 if worse else 0
 
 

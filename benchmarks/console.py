@@ -27,7 +27,7 @@ from benchmarks.run import say
 from benchmarks.systems.oned import Oned
 from benchmarks.systems.system import SERVERS
 from benchmarks.tables import Table
-from lab import browser, marketsite, results
+from lab import browser, marketsite
 from lab.processes import BenchmarkError, cpu_seconds
 from oned.cli.server import local_commands
 
@@ -223,9 +223,7 @@ def main() -> None:
             table = run(zone)
         finally:
             zone.stop()
-    print(text := "\n".join([*where.lines(), "", str(table)]))
-    if asked.write_table:
-        results.save(results.BENCHMARKS / "console.md", text)
+    where.report("console", table, write=asked.write_table)
 
 
 if __name__ == "__main__":

@@ -25,7 +25,6 @@ from benchmarks.measure import Generator
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table, ms
 from lab.processes import BenchmarkError
-from lab.results import BENCHMARKS, save
 
 _SESSION = "oneadmin:benchmark"
 _CLIENTS = 64
@@ -179,15 +178,13 @@ def main() -> None:
     parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     asked = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bench-federation-") as made:
-        described = "\n".join(machine.describe(Path(made), machine.pin(2)).lines())
+        where = machine.describe(Path(made), machine.pin(2))
         figures = run(Path(made), Plan())
     note = "Medians. Each zone has three servers on loopback, but only one for the join."
     table = Table("Federation", ("", "measured", "reference", "ratio"), note)
     for each in figures:
         table.add(*each[:3], f"{each.ratio:.2f}")
-    print(text := f"{described}\n\n{table}\n")
-    if asked.write_table:
-        save(BENCHMARKS / "federation.md", text)
+    where.report("federation", table, write=asked.write_table)
 
 
 if __name__ == "__main__":

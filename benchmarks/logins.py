@@ -149,31 +149,32 @@ class _Clients:
         return table
 
 
-async def _measure(zone: Oned, users: int, seconds: int) -> None:
-    """Prepare the running zone, and print the tables of a failover and a flood."""
+async def _measure(zone: Oned, users: int, seconds: int) -> list[Table]:
+    """Prepare the running zone, and return the tables of a failover and a flood."""
     async with _connect() as http:
         clients = _Clients(zone, http)
         await clients.prepare(users)
-        print(await clients.fail_over(), end="\n\n")
-        print(await clients.flood(seconds))
+        return [await clients.fail_over(), await clients.flood(seconds)]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.logins", description=__doc__)
     parser.add_argument("--users", type=int, default=200, help="default: %(default)s")
     parser.add_argument("--seconds", type=int, default=30, help="of the flood: %(default)s")
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     options = parser.parse_args()
     if not 1 <= options.seconds <= options.users:
         parser.error("--seconds must be between 1 and --users")
     with tempfile.TemporaryDirectory(prefix="oned-benchmarks-") as folder:
         zone = Oned()
         zone.directory = Path(folder)
-        print("\n".join(machine.describe(zone.directory, machine.pin(2)).lines()), end="\n\n")
+        where = machine.describe(zone.directory, machine.pin(2))
         try:
             zone.up(3)
-            asyncio.run(_measure(zone, options.users, options.seconds))
+            tables = asyncio.run(_measure(zone, options.users, options.seconds))
         finally:
             zone.stop()
+    where.report("logins", *tables, write=options.write_table)
 
 
 if __name__ == "__main__":

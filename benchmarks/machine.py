@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks.generator import percentile
-from lab.results import current_commit, processors
+from lab.results import BENCHMARKS, current_commit, processors, save
 
 ROOT = Path(__file__).resolve().parent.parent
 _SYNCS = 500
@@ -43,6 +43,12 @@ class Machine:
             f"- before the run these CPUs were {100 * self.busy_before:.0f} % busy with other work",
             f"- {time.strftime('%Y-%m-%d')}",
         ]
+
+    def report(self, name: str, *tables: object, write: bool) -> None:
+        """Print the tables below this description. ``write`` saves both in benchmarks/results."""
+        print(text := "\n\n".join(["\n".join(self.lines()), *map(str, tables)]))
+        if write:
+            save(BENCHMARKS / f"{name}.md", text)
 
 
 def _build() -> str:

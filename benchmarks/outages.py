@@ -25,7 +25,6 @@ from benchmarks.steady_client import SteadyClient
 from benchmarks.systems.on_machines import EtcdOnMachines, OnedOnMachines, running
 from benchmarks.tables import Table
 from lab.processes import POLL_SECONDS, BenchmarkError, wait_until
-from lab.results import BENCHMARKS, save
 from lab.zonelab.machines import FLOATING, Network, become_root
 
 CPUS = 2
@@ -249,10 +248,7 @@ def main() -> None:
         transfers=min(asked.times, asked.transfers),
         with_etcd=not asked.no_etcd,
     )
-    text = "\n".join([*found.lines(), "", str(table)])
-    print(text)
-    if asked.write_table:
-        save(BENCHMARKS / "outages.md", text)
+    found.report("outages", table, write=asked.write_table)
 
 
 if __name__ == "__main__":

@@ -21,10 +21,11 @@ from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
 
+from benchmarks import machine
 from benchmarks.large_zone import workload
 from benchmarks.run import say
 from benchmarks.systems.oned import Oned
-from benchmarks.tables import Table
+from benchmarks.tables import Table, ratio
 from lab import history
 from lab.processes import BenchmarkError, Child, free_ports, wait_until
 
@@ -178,16 +179,23 @@ def _hosts(versions: Sequence[_Version]) -> Iterator[_Row]:
 def main() -> None:
     parts = {"starts": _starts, "idle": _idle, "hosts": _hosts}
     parser = argparse.ArgumentParser(prog="python -m benchmarks.overhead", description=__doc__)
-    parser.add_argument("--against", nargs="+", default=["0.4", "0.5"], help="releases or commits")
+    parser.add_argument(
+        "--against", nargs="+", default=[history.LAST_RELEASE], help="releases or commits"
+    )
     parser.add_argument("--only", nargs="+", choices=parts, default=parts)
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     options = parser.parse_args()
-    table = Table("CPU time", ("figure", *options.against, "this code"))
+    if options.write_table and set(options.only) != set(parts):
+        parser.error("--write-table needs all figures")
+    where = machine.describe(Path(tempfile.gettempdir()), machine.pin(2))
+    columns = ("figure", *options.against, "this code", f"÷ {options.against[-1]}")
+    table = Table("CPU time", columns)
     with ExitStack() as stack:
         versions = []
         for name in [*options.against, None]:
             folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="oned-overhead-")))
             if name:
-                history.extract(history.RELEASES.get(name, name), folder, "oned/src")
+                history.extract(name, folder, "oned/src")
             version = _Version(folder if name else history.ROOT, folder)
             stack.callback(version.solo.end)
             stack.callback(version.zone.stop)
@@ -197,8 +205,9 @@ def main() -> None:
             if name in options.only:
                 say(f"measuring: {name}")
                 for figure, values in part(versions):
-                    table.add(figure, *(f"{value:,.1f}" for value in values))
-    print(table)
+                    cells = (f"{value:,.1f}" for value in values)
+                    table.add(figure, *cells, ratio(values[-1], values[-2]))
+    where.report("overhead", table, write=options.write_table)
 
 
 if __name__ == "__main__":

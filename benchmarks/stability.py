@@ -29,7 +29,6 @@ from benchmarks.systems.on_machines import OnedOnMachines, running
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table, ms
 from lab.processes import BenchmarkError, wait_until
-from lab.results import BENCHMARKS, save
 from lab.zonelab.distance import Distance
 from lab.zonelab.machines import become_root
 from lab.zonelab.trouble import Trouble
@@ -205,10 +204,7 @@ def main() -> int:
         times = map(ms, (writes.p50, writes.p99, writes.longest))
         changes = str(each.elections), str(each.transfers), f"{each.seconds_without_address:g}"
         table.add(title, *changes, f"{writes.rate:,.0f}", *times, str(writes.failed))
-    text = "\n".join([*where.lines(), "", str(table)])
-    print(text)
-    if asked.write_table:
-        save(BENCHMARKS / "stability.md", text)
+    where.report("stability", table, write=asked.write_table)
     return 0 if all(result.is_stable for result in found.values()) else 1
 
 

@@ -21,7 +21,6 @@ from benchmarks.systems.etcd import Etcd
 from benchmarks.systems.oned import Oned
 from benchmarks.systems.system import System
 from benchmarks.tables import Table
-from lab import results
 
 CLIENTS = 64
 TURN = replace(QUICK, seconds=1.5, warm_up=0.2)
@@ -68,9 +67,7 @@ def main() -> None:
     for name in turns[0]:
         values = [each[name] for each in turns]
         table.add(name, *(f"{pick(values):.2f}" for pick in (median, min, max)))
-    print(text := "\n".join([*where.lines(), "", str(table)]))
-    if asked.write_table:
-        results.save(results.BENCHMARKS / "turns.md", text)
+    where.report("turns", table, write=asked.write_table)
 
 
 if __name__ == "__main__":

@@ -17,6 +17,7 @@ RELEASES = {
     "0.5": "b47dec71",
     "0.6": "ed14b612",
 }
+LAST_RELEASE = [*RELEASES][-1]
 
 
 class UnknownCommit(BenchmarkError):
@@ -32,10 +33,9 @@ def is_available() -> bool:
 
 
 def extract(commit: str, folder: Path, *paths: str) -> None:
-    """Put the files of a commit into an existing folder: all, or those below ``paths``."""
-    archive = subprocess.run(
-        ["git", "archive", commit, *paths], cwd=ROOT, capture_output=True, check=False
-    )
+    """Put the files of a commit or release into an existing folder: all, or those in ``paths``."""
+    command = ["git", "archive", RELEASES.get(commit, commit), *paths]
+    archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
         raise UnknownCommit(f"no commit {commit} here: {archive.stderr.decode().strip()}")
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)

@@ -23,10 +23,9 @@ from benchmarks.fleet.workload import Failover, Fleet, Rest, Silence
 from benchmarks.generator import percentile
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table, ms
-from lab import results
 from lab.processes import BenchmarkError
 
-HOSTS_MIN, HOSTS_MAX = 3, 10_000
+HOSTS, HOSTS_MIN, HOSTS_MAX = 1250, 3, 10_000
 SHARE = 0.08
 """Of the hosts, those with open orders, those that die, and those that hang: 100 of 1,250."""
 _SHOWN = (0.5, 0.99, 1)
@@ -98,7 +97,7 @@ def _latencies(rest: Rest, failovers: list[Failover], silence: Silence) -> Table
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.fleet", description=__doc__)
-    parser.add_argument("--hosts", type=int, default=1250, help="default: %(default)s")
+    parser.add_argument("--hosts", type=int, default=HOSTS, help="default: %(default)s")
     parser.add_argument("--vms-per-host", type=int, default=2, help="default: %(default)s")
     parser.add_argument("--kills", type=int, default=3, help="of the leader: %(default)s")
     parser.add_argument("--seconds", type=float, default=30, help="at rest: %(default)s")
@@ -113,13 +112,13 @@ def main() -> None:
         parser.error("--vms-per-host, --kills and --seconds must be at least 1")
     where = machine.describe(Path(tempfile.gettempdir()), machine.pin(2))
     size = {"hosts": asked.hosts, "vms_per_host": asked.vms_per_host, "seconds": asked.seconds}
+    name = "fleet-compared" if asked.against else "fleet"
+    if asked.hosts != HOSTS:
+        name += f"-{asked.hosts}"
     if asked.against:
-        name, tables = "fleet-compared.md", [paired.measure(asked.against, **size)]
+        where.report(name, paired.measure(asked.against, **size), write=asked.write_table)
     else:
-        name, tables = "fleet.md", measure(kills=asked.kills, **size)
-    print(text := "\n\n".join(["\n".join(where.lines()), *map(str, tables)]))
-    if asked.write_table:
-        results.save(results.BENCHMARKS / name, text)
+        where.report(name, *measure(kills=asked.kills, **size), write=asked.write_table)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ from benchmarks import machine
 from benchmarks.large_zone import paired, report, speed, stages, workload
 from benchmarks.plan import Values
 from benchmarks.tables import Table
-from lab import history, results
+from lab import history
 from lab.processes import BenchmarkError
 
 
@@ -50,9 +50,11 @@ def main() -> None:
     parser.add_argument("--kills", type=int, default=7, help="for each failover: %(default)s")
     parser.add_argument("--keep", type=Path, help="a directory from which a later run continues")
     parser.add_argument("--again", action="store_true", help="measure the kept full zone again")
-    parser.add_argument("--against", default="e20b589", help="for --cpu, --speed: %(default)s")
+    parser.add_argument(
+        "--against", default=history.LAST_RELEASE, help="for --cpu, --speed: %(default)s"
+    )
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     how = parser.add_mutually_exclusive_group()
-    how.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     how.add_argument("--cpu", action="store_true", help="compare CPU time, on a busy machine")
     how.add_argument("--speed", action="store_true", help="compare rates, on a quiet machine")
     asked = parser.parse_args()
@@ -63,21 +65,18 @@ def main() -> None:
     if asked.again and not asked.keep:
         parser.error("--again needs --keep")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # The servers must be stopped.
-    if asked.cpu:
-        print(compare_cpu(asked.against, hosts=asked.hosts, vms=asked.vms))
-        return
     with tempfile.TemporaryDirectory(prefix="oned-benchmarks-") as folder:
         directory = (asked.keep or Path(folder)).absolute()
         directory.mkdir(parents=True, exist_ok=True)
         where = machine.describe(directory, machine.pin(2))
         size = stages.Size(asked.hosts, asked.vms, asked.kills)
-        if asked.speed:
-            print(*where.lines(), "", compare_speed(asked.against, directory, size), sep="\n")
-            return
-        figures = stages.run(directory, size, again=asked.again)
-    print(text := "\n".join([*where.lines(), "", str(report.table(figures))]))
-    if asked.write_table:
-        results.save(results.BENCHMARKS / "scale.md", text)
+        if asked.cpu:
+            name, table = "scale-cpu", compare_cpu(asked.against, hosts=size.hosts, vms=size.vms)
+        elif asked.speed:
+            name, table = "scale-speed", compare_speed(asked.against, directory, size)
+        else:
+            name, table = "scale", report.table(stages.run(directory, size, again=asked.again))
+    where.report(name, table, write=asked.write_table)
 
 
 if __name__ == "__main__":

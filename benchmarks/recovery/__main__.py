@@ -15,7 +15,6 @@ from pathlib import Path
 from benchmarks import machine
 from benchmarks.recovery.workload import Recovery, measure
 from benchmarks.tables import Table
-from lab import results
 from lab.processes import BenchmarkError
 
 VMS_MAX = 50_000
@@ -59,9 +58,7 @@ def main() -> None:
         parser.error(f"--vms-per-host must be between 1 and {VMS_PER_HOST_MAX}")
     where = machine.describe(Path(tempfile.gettempdir()), machine.pin(2))
     table = build_table([measure(vms, asked.vms_per_host) for vms in asked.vms])
-    print(text := "\n".join([*where.lines(), "", str(table)]))
-    if asked.write_table:
-        results.save(results.BENCHMARKS / "recovery.md", text)
+    where.report("recovery", table, write=asked.write_table)
 
 
 if __name__ == "__main__":

@@ -13,7 +13,6 @@ from benchmarks import machine
 from benchmarks.scale import bench, fixtures
 from lab.goprograms import KUBERNETES
 from lab.processes import BenchmarkError
-from lab.results import BENCHMARKS, save
 
 
 def main() -> None:
@@ -40,10 +39,7 @@ def main() -> None:
     plans = [bench.Plan(zones, idle_seconds=asked.idle_seconds) for zones in asked.zones if zones]
     tables = [bench.tables(asyncio.run(bench.measure(plan))) for plan in plans]
     tables += [fixtures.measure(asked.fixtures, asked.idle_seconds)] if asked.fixtures else []
-    text = "\n\n".join(["\n".join(found.lines()), *map(str, tables)]) + "\n"
-    print(text)
-    if asked.write_table:
-        save(BENCHMARKS / "operator.md", text)
+    found.report("operator", *tables, write=asked.write_table)
     print(f"bench-operator: {(time.monotonic() - started) / 60:.0f} minutes")
 
 

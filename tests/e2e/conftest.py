@@ -42,6 +42,7 @@ DEFAULT_LIMIT = 300
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Longer runs than those of CI."""
     parser.addoption("--kills", type=int, default=KILLS, help="of the leader, to measure failover")
+    parser.addoption("--write-table", action="store_true", help="of failovers: benchmarks/results")
     parser.addoption("--repeat", type=int, default=1, help="faults under clients without timeouts")
     parser.addoption("--soak-steps", type=int, default=SOAK_STEPS, help="of test_soak.py")
     parser.addoption("--soak-seed", type=int, default=SOAK_SEED, help="decides the steps")

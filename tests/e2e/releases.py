@@ -11,7 +11,7 @@ import yaml
 
 from lab import history
 from tests.e2e import kube, onezones, timeouts
-from tools.artifacts import wheels
+from tools.artifacts import images, wheels
 from tools.envs import clusters
 
 DOCKERFILE = """
@@ -86,8 +86,6 @@ def _build(present: str, commit: str, folder: Path) -> str:
 def _pyzmq(image: str, folder: Path) -> Path:
     """The wheel that the servers of 0.3 need, as that release locked it, for the image's Python."""
     history.extract(history.RELEASES["0.3"], folder, "requirements/oned.txt")
-    ask = "import sys; print('%d.%d' % sys.version_info[:2])"
-    version = kube.docker("run", "--rm", "--entrypoint", "python3", image, "-c", ask)
     cache = kube.ROOT / "build" / "former-wheels"
-    wheels.collect(version, [folder / "requirements" / "oned.txt"], cache)
+    wheels.collect(images.python_version(image), [folder / "requirements" / "oned.txt"], cache)
     return next(cache.glob("pyzmq-*.whl"))

@@ -6,6 +6,7 @@ when the route changed and when MetalLB announced the address, which shows who c
 
 from __future__ import annotations
 
+import os
 import random
 import time
 import uuid
@@ -14,9 +15,11 @@ from contextlib import closing
 
 import pytest
 
+from benchmarks import machine
 from benchmarks.generator import Load
 from benchmarks.steady_client import SteadyClient
 from benchmarks.systems.system import http_request
+from benchmarks.tables import Table
 from tests.e2e import clients, floating, kube, leader_faults, onezones, timeouts
 from tests.e2e.onezonetasks import Task
 from tests.e2e.watches import RouteWatch
@@ -57,12 +60,22 @@ def lead_from(zone, node):
         task.delete()
 
 
+@pytest.fixture(scope="module")
+def table(request, tmp_path_factory):
+    """Collect the pauses of all tests, and report them at the end."""
+    where = machine.describe(tmp_path_factory.mktemp("failover"), machine.pin(os.cpu_count()))
+    columns = ("the leader", "runs below a second", "median", "p95", "longest")
+    yield (table := Table("Pauses at MetalLB's address on kind, in seconds", columns))
+    write = request.config.getoption("--write-table", default=False)
+    where.report("failover-on-kind", table, write=write)
+
+
 @pytest.fixture
-def measure(floating_zone, request):
-    """Return a function that repeats a fault, prints the pauses, and checks for lost writes."""
+def measure(floating_zone, table, request):
+    """Return a function that repeats a fault, records the pauses, and checks for lost writes."""
     zone, name = floating_zone, uuid.uuid4().hex
 
-    def repeat(fault, node=None):
+    def repeat(title, fault, node=None):
         pauses, acknowledged = [], 0
         with RouteWatch(zone) as watch, floating.Neighbour(floating.address(zone)) as neighbour:
             for _ in range(request.config.getoption("--kills", default=3)):
@@ -83,10 +96,8 @@ def measure(floating_zone, request):
                 )
                 zone.wait_until_ready(3, timeouts.SERVER_BACK)
         median, p95 = (clients.percentile(pauses, share) for share in (0.5, 0.95))
-        kube.step(
-            f"{request.node.name}: {sum(pause < 1 for pause in pauses)} of {len(pauses)} runs "
-            f"below a second; median {median:.2f} s, p95 {p95:.2f} s, longest {max(pauses):.2f} s"
-        )
+        short = f"{sum(pause < 1 for pause in pauses)} of {len(pauses)}"
+        table.add(title, short, *(f"{it:.2f}" for it in (median, p95, max(pauses))))
         assert median <= timeouts.FLOATING_FAILOVER
         watch.assert_never_backwards()
         assert list(zone.documents(zone.leader()).values()).count(name) >= acknowledged
@@ -95,28 +106,28 @@ def measure(floating_zone, request):
 
 
 def test_killed(measure):
-    measure(leader_faults.killed)
+    measure("is killed", leader_faults.killed)
 
 
 def test_killed_without_dns(measure):
     with leader_faults.dns_stopped():
-        measure(leader_faults.killed)
+        measure("is killed while the cluster has no DNS", leader_faults.killed)
 
 
 def test_link_down(measure):
-    measure(leader_faults.unplugged)
+    measure("loses its node's link", leader_faults.unplugged)
 
 
 def test_link_down_with_operator_and_dns(measure):
     node = kube.node_of_only_operator()
     with leader_faults.dns_pod_on(node):
-        measure(leader_faults.unplugged, node)
+        measure("loses that link, as do the operator and DNS", leader_faults.unplugged, node)
 
 
 def test_killed_with_traffic_policy_cluster(measure, floating_zone):
     floating_zone.patch(endpoint={"externalTrafficPolicy": "Cluster"})
     floating_zone.wait_until_ready(3)
-    measure(leader_faults.killed)
+    measure("is killed, with `externalTrafficPolicy: Cluster`", leader_faults.killed)
     floating_zone.patch(endpoint={"externalTrafficPolicy": None})
     floating_zone.wait_until_ready(3)
 
@@ -124,4 +135,5 @@ def test_killed_with_traffic_policy_cluster(measure, floating_zone):
 @pytest.mark.parametrize("period", ["1s", "100ms"])
 def test_link_down_while_other_services_change(measure, namespace, period):
     with leader_faults.min_sync_period(period), leader_faults.busy_kube_proxy(namespace):
-        measure(leader_faults.unplugged)
+        title = f"loses its link while Services change, with `minSyncPeriod: {period}`"
+        measure(title, leader_faults.unplugged)

@@ -85,18 +85,21 @@ def tag(target: str, base: str) -> str:
     return f"{REPOSITORY}/{target}:{digest.hexdigest()[:12]}"
 
 
+def python_version(image: str) -> str:
+    """Return the version of an image's Python, such as 3.14."""
+    code = "import sys; print('%d.%d' % sys.version_info[:2])"
+    return commands.output("docker", "run", "--rm", "--entrypoint", "python3", image, "-c", code)
+
+
 def collect_wheels(base: str) -> None:
     """Download every locked dependency to build/wheels, for the base image's Python.
 
     This happens outside the build: the local pip is configured to reach a package index, and that
     configuration must stay out of the image.
     """
-    version = commands.output(
-        "docker", "run", "--rm", "--entrypoint", "python3", base, "-c",
-        "import sys; print('%d.%d' % sys.version_info[:2])",
-    )  # fmt: skip
     names = ("build.txt", "oned.txt", "operator.txt")
-    wheels.collect(version, [commands.ROOT / "requirements" / name for name in names], WHEELS)
+    locks = [commands.ROOT / "requirements" / name for name in names]
+    wheels.collect(python_version(base), locks, WHEELS)
 
 
 def collect_novnc() -> None:
