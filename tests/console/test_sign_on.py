@@ -10,6 +10,7 @@ import pytest
 from playwright.sync_api import expect
 
 from lab import openid
+from oned.api.logins.oidc.provider import KEPT_SECONDS
 from tests.console.visit import Visit
 from tests.oned.console.authenticator_app import code
 
@@ -140,12 +141,15 @@ def test_oneadmin_is_not_the_providers_and_logs_in_while_that_hangs(
     try:
         stranger.url = demo.url_of(demo.leader())
         stranger.go("vms", BUTTON)
-        stranger.page.wait_for_timeout(5000)  # The provider's description is kept that long.
+        stranger.page.wait_for_timeout(1000 * KEPT_SECONDS)  # until its description has expired
         stranger.button(BUTTON).click()
         visit(stranger.url, demo.session).sees("healthy")
         stranger.sees("Single sign-on is unavailable")
     finally:
         os.kill(provider.process.pid, SIGCONT)
+    stranger.page.wait_for_timeout(1000 * KEPT_SECONDS)  # The leader keeps the failure as long.
+    with stranger.page.expect_request(f"{provider.issuer}/**"):
+        stranger.button(BUTTON).click()
 
 
 def test_a_group_still_gets_its_second_factor(demo, stranger):
