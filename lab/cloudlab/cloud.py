@@ -112,7 +112,9 @@ class Cloud:
         self.ensure("vn", NAME, f"VN_MAD = bridge\nBRIDGE = br0\n{addresses}", -1)
         for host in hosts:
             self._wait_for_state("host", host, HOST_MONITORED)
-        datastore = self._datastore()
+        self._wait_until_measured(self._datastore())
+
+    def _wait_until_measured(self, datastore: int) -> None:
         settle(
             lambda: (
                 self.info("datastore", datastore).findtext("TOTAL_MB") == "0"
@@ -173,6 +175,9 @@ class Cloud:
             oid = self.ensure("datastore", name, f"TYPE = SYSTEM_DS\nTM_MAD = {tm_mad}", -1)
             if tm_mad == "shared":
                 self.lab.share_datastore(oid)
+                # The scheduler avoids it until it is measured again, which an update causes.
+                self.call("datastore.update", oid, "DESCRIPTION = mounted", 1)
+                self._wait_until_measured(oid)
         return oid
 
     def deploy(self, template: str, host: Host, datastore: int = 0) -> int:
