@@ -401,18 +401,6 @@ def test_an_unreachable_host_is_an_error_and_no_finding_of_others(cloud: Cloud, 
     assert findings(cloud, host) == []
 
 
-def test_a_storage_host_needs_no_registration(cloud: Cloud, host: Host) -> None:
-    """It comes last, because it deletes the host."""
-    cloud.call("host.delete", cloud.host_id(host))
-    store = cloud.ensure("datastore", "far", f"DS_MAD=fs TM_MAD=ssh BRIDGE_LIST={host.address}", -1)
-    as_root(host, f"install -d -o root {DATASTORES}/{store}")
-    code, output, _ = onehost_check(cloud, host.address)
-    assert code == FAILED
-    assert output.startswith(f"WARNING: Datastore {store}: oneadmin cannot write")
-    as_root(host, f"chown oneadmin {DATASTORES}/{store}; gpasswd -d oneadmin libvirt")
-    assert onehost_check(cloud, host.address)[:2] == (0, f"{host.address}: no problems found\n")
-
-
 def test_scheduler_forecast_and_maintenance_know_what_a_host_lacks(
     cloud: Cloud, host: Host
 ) -> None:
@@ -449,3 +437,15 @@ def test_scheduler_forecast_and_maintenance_know_what_a_host_lacks(
     assert f"one-{vm}" in host.domains()
     cloud.call("vm.action", "terminate-hard", vm)
     settle(lambda: text("STATE") != "6")
+
+
+def test_a_storage_host_needs_no_registration(cloud: Cloud, host: Host) -> None:
+    """It comes last, because it deletes the host."""
+    cloud.call("host.delete", cloud.host_id(host))
+    store = cloud.ensure("datastore", "far", f"DS_MAD=fs TM_MAD=ssh BRIDGE_LIST={host.address}", -1)
+    as_root(host, f"install -d -o root {DATASTORES}/{store}")
+    code, output, _ = onehost_check(cloud, host.address)
+    assert code == FAILED
+    assert output.startswith(f"WARNING: Datastore {store}: oneadmin cannot write")
+    as_root(host, f"chown oneadmin {DATASTORES}/{store}; gpasswd -d oneadmin libvirt")
+    assert onehost_check(cloud, host.address)[:2] == (0, f"{host.address}: no problems found\n")

@@ -89,3 +89,9 @@ def test_an_apparmor_rule_counts_where_the_datastores_are_linked(tmp_path, rule,
     facts = Setup(account, "node", daemon, None, has_apparmor=True, guest_rules={"file": rule})
     found = setup.hypervisor(facts, "kvm", str(tmp_path), probes.places(str(tmp_path)))
     assert ["opens all disks to each guest" in it for it in found] == [True] * is_named
+
+
+def test_domains_are_tried_only_where_libvirt_offers_their_type():
+    daemon = Libvirt("<c><guest><arch><domain type='qemu'/></arch></guest></c>", "", "libvirtd")
+    assert [setup.can_run(daemon, role) for role in ("qemu", "kvm")] == [True, False]
+    assert not setup.can_run(None, "qemu")

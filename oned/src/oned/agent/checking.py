@@ -124,7 +124,9 @@ class _Checking:
             linked = await self._linked(location) if facts.has_apparmor else []
             findings += setup.hypervisor(facts, role, location, linked)
             self._found["skipped"] += setup.skipped(facts)
-        return findings + (await self._domains() if facts.libvirt else [])
+            if setup.can_run(facts.libvirt, role):  # Otherwise, the report names the cause.
+                findings += await self._domains()
+        return findings
 
     async def _linked(self, location: str) -> list[str]:
         """Return where the datastores in ``location`` really are; nothing if that is unreadable."""

@@ -67,6 +67,12 @@ def skipped(setup: Setup) -> Iterator[str]:
         yield "SELinux, with which OneZone was never run"
 
 
+def can_run(libvirt: Libvirt | None, role: str) -> bool:
+    """Return True if libvirt answers, and offers the domain type of the VM_MAD ``role``."""
+    capabilities = ET.fromstring(libvirt.capabilities if libvirt else "<none/>")  # noqa: S314
+    return any(it.get("type") == role for it in capabilities.iterfind("guest/arch/domain"))
+
+
 def identity(hostname: str, libvirt: Libvirt) -> Identity:
     """Return the host's UUID, name, QEMU version and security driver, for comparing hosts."""
     return Identity(
