@@ -45,6 +45,13 @@ def test_the_end_of_a_shared_fault_deposes_nobody_and_is_forgotten_soon():
     assert stepped_down_after(comparison, own=3, first=0, then=0, began=14) < 1
 
 
+def test_a_slow_sync_is_remembered_when_a_slower_one_is_forgotten():
+    comparison = DiskComparison()
+    assert stepped_down_after(comparison, own=3, first=3, then=3) is None
+    assert stepped_down_after(comparison, own=2, first=2, then=2, began=10) is None
+    assert stepped_down_after(comparison, own=3, first=0, then=0, began=12) is None
+
+
 def test_larger_work_may_take_longer():
     assert stepped_down_after(DiskComparison(), own=4, first=0, then=0, syncs=6) is None
 

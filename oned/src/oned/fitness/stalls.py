@@ -6,6 +6,7 @@ it keeps leading, and reports that writes have stalled.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -78,8 +79,8 @@ class DiskComparison:
         self._began = NOT_YET
         self._tested_at: float | None = None
         self._followers_are_syncing = False
-        self._slowest = 0.0
-        self._slowest_at = NOT_YET
+        self._recent: deque[tuple[float, float]] = deque()
+        """When the followers needed how long, for each time that no later one has reached."""
 
     def judge(self, now: float, *, began: float, syncs: float, has_successor: bool) -> Verdict:
         """Return what a leader that is waiting for its disk should do next.
@@ -99,17 +100,19 @@ class DiskComparison:
             self._began = began
             self._tested_at = None
             self._followers_are_syncing = False
-        if now - self._slowest_at > MEMORY_SECONDS:
-            self._slowest = 0.0
+        recent = self._recent
+        while recent and now - recent[0][0] > MEMORY_SECONDS:
+            recent.popleft()
         if self._followers_are_syncing or not has_successor:
             seconds = now - (began if self._tested_at is None else self._tested_at)
-            if seconds >= self._slowest:
-                self._slowest = seconds
-                self._slowest_at = now
+            while recent and recent[-1][1] <= seconds:
+                recent.pop()
+            recent.append((now, seconds))
         self._followers_are_syncing = not has_successor
         if not has_successor:
             return Verdict.WAIT
-        if now < began + syncs * max(PATIENCE_SECONDS, TIMES_SLOWER * self._slowest):
+        slowest = recent[0][1] if recent else 0.0
+        if now < began + syncs * max(PATIENCE_SECONDS, TIMES_SLOWER * slowest):
             self._tested_at = None
             return Verdict.WAIT
         if self._tested_at is None:
