@@ -119,13 +119,15 @@ def diverged_leader(trial: Trial) -> None:
 
 
 def refusals_of(machine: Machine) -> Callable[[bytes], bool]:
-    """Whether a frame is a refused append, by this server."""
+    """Whether a frame is an append that this server refuses for its log, not for an old term."""
     assert machine.node is not None
     sender = machine.node.core.server_id
 
     def refuses(data: bytes) -> bool:
         frame = codec.decode(data) if data[0] in _APPEND_REPLY else None
-        return isinstance(frame, AppendReply) and frame.sender == sender and not frame.success
+        if not isinstance(frame, AppendReply):
+            return False
+        return frame.sender == sender and not frame.success and frame.rejected > 0
 
     return refuses
 
