@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from proof.availability import (
+    OUTAGE_IS_REPORTED,
     REPORT_SECONDS,
     SYNC_SECONDS_MAX,
     WRITES_GO_ON,
@@ -95,6 +96,9 @@ def all_disks_stuck(trial: SharedTrial, chance: random.Random) -> None:
     """A zone that cannot sync says so, and writes again as soon as it can."""
     stop = in_scope(stuck_disk, Scope.ALL, trial, chance)
     trial.world.run(REPORT_SECONDS + 2)
+    # The missing quorum is listed too, but only while the followers wait for their disks.
+    if not any("writes_stalled" in problems(node) for _, node in trial.world.nodes()):
+        trial.world.rules.broken(OUTAGE_IS_REPORTED, "no server lists writes_stalled")
     stop()
     trial.wait_until_written()
 
