@@ -17,7 +17,7 @@ from types import TracebackType
 from typing import Any, Self
 
 from lab.operatorlab.apiserver import ApiServer
-from lab.processes import Child, free_ports, wait_until
+from lab.processes import BenchmarkError, Child, free_ports, wait_until
 from oned.cli.server.local_server import stop
 from oned.cli.server.local_zone import GRACE_SECONDS, LocalZone, leads
 from onezone_operator.config import Allowed
@@ -216,7 +216,11 @@ class Lab:
 
     def wait_until_steady(self, namespace: str, name: str, seconds: float = 60) -> Any:
         """Wait until a zone's status reports that its current spec is fulfilled."""
-        wait_until(lambda: is_steady(self.zone(namespace, name)), f"steady: {name}", seconds)
+        try:
+            wait_until(lambda: is_steady(self.zone(namespace, name)), f"steady: {name}", seconds)
+        except BenchmarkError as error:
+            error.add_note(f"its status: {self.zone(namespace, name).get('status')}")
+            raise
         return self.zone(namespace, name)
 
     def wait_until_at_rest(self, operator: Operator, namespace: str, name: str) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
+import ssl
 import time
 import xmlrpc.client
 from dataclasses import dataclass, field
@@ -88,8 +89,10 @@ class Servers:
         if self._runner is not None:
             await self._runner.cleanup()
 
-    async def run(self, namespace: str, zone: str, server: str, uuid: str) -> str:
-        """Start a server, and return its address, which it keeps across restarts."""
+    async def run(
+        self, namespace: str, zone: str, server: str, uuid: str, tls: ssl.SSLContext | None
+    ) -> str:
+        """Start a server, and return its address. It keeps that and ``tls`` across restarts."""
         found = self._zones.setdefault((namespace, zone), _Zone(uuid))
         if not found.members:
             found.add(server)
@@ -100,8 +103,8 @@ class Servers:
             self._addresses[namespace, server] = address
             self._at[address] = (found, server)
             assert self._runner is not None
-            for port in (API_PORT, ADMIN_PORT):
-                await web.TCPSite(self._runner, address, port).start()
+            await web.TCPSite(self._runner, address, API_PORT, ssl_context=tls).start()
+            await web.TCPSite(self._runner, address, ADMIN_PORT).start()
         return address
 
     def end(self, namespace: str, zone: str, server: str) -> None:

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import uvloop
 
+from lab.operatorlab.certificates import Certificates
 from lab.operatorlab.servers import Servers
 from onezone_operator import naming
 from onezone_operator.errors import KubeError, NotFound
@@ -33,6 +34,7 @@ class Simulator:
         self._needs_nodes = needs_nodes
         self._client = client
         self._servers = servers
+        self.certificates = Certificates(client)
         self._due: asyncio.Queue[tuple[str, str]] = asyncio.Queue()
         self._waiting: set[tuple[str, str]] = set()
         self._running: dict[tuple[str, str], dict[str, str]] = {}
@@ -83,7 +85,8 @@ class Simulator:
             "PersistentVolumeClaim", namespace, f"{naming.DATA_VOLUME}-{name}"
         )
         uuid = (claim["metadata"].get("annotations") or {}).get(naming.UUID_ANNOTATION, "")
-        address = await self._servers.run(namespace, zone, name, uuid)
+        tls = await self.certificates.of(live)
+        address = await self._servers.run(namespace, zone, name, uuid, tls)
         moment = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         conditions = [
             {"type": kind, "status": "True", "lastTransitionTime": moment}
@@ -107,6 +110,7 @@ async def main(kubeconfig: Path, network: ipaddress.IPv4Network, backend: Path) 
     async with KubeReader(request_seconds=30, kubeconfig=kubeconfig) as client:
         simulator = Simulator(client, servers, needs_nodes="--scheduled" in sys.argv)
         tasks = [asyncio.create_task(simulator.work()) for _ in range(WORKERS)]
+        tasks.append(asyncio.create_task(simulator.certificates.follow()))
         async with Informers(client, simulator.store):
             await stopped.wait()
         for task in tasks:

@@ -29,6 +29,7 @@ CHANGES = {
     r"(driver|DS_MAD|TM_MAD|VN_MAD)(: |=)\w+": r"\1\2dummy",
     r"10\.213\.0\.100": "192.0.2.100",
     r"10\.213\.": "127.0.",
+    r" +profile: Production\n": "",  # Simulated servers neither protect credentials nor back up.
     "namespace: default": f"namespace: {HOME}",
     "onezone-operator-tenant": f"{RELEASE}-tenant",
 }

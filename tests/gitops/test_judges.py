@@ -17,6 +17,7 @@ from tests.gitops.judges import PREFIX, SCRIPTS, argo_cd, kstatus
 from tests.operator.support.facts import NOW, build_observed, build_zone
 from tests.operator.support.schemas import schema
 from tests.operator.support.standing_facts import FENCED, OLD_LEADER, OLD_PODS, window
+from tests.operator.support.task_facts import volumes
 
 
 def judged(kind, generation, status):
@@ -67,7 +68,12 @@ def test_every_kind_is_judged_by_its_standing(definition):
         ),
         ({"paused": True}, {}, ("Current", "Suspended")),
         ({"paused": True}, {"pods": OLD_PODS}, ("Failed", "Suspended")),
-        ({"hibernated": True}, {"servers": 0}, ("InProgress", "Suspended")),
+        (
+            {"hibernated": True},
+            {"servers": 0, "volumes": volumes(0, 1, 2)},
+            ("InProgress", "Suspended"),
+        ),
+        ({"hibernated": True}, {"servers": 0}, ("Failed", "Degraded")),
         ({"fencedServers": ["zone-2"]}, FENCED, ("InProgress", "Degraded")),
     ],
 )

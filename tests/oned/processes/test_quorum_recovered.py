@@ -127,8 +127,9 @@ def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
         until(lambda: documents(zone, best) == ["kept"], "the survivor has every change")
         for server in lost:
             zone.kill(server)
+        until(lambda: zone.status(best)["leader_id"] == -1, "the survivor has no leader")
         assert f"{best['name']} has a newer log" in refusal(behind)
-        assert "stop the server first" in refusal(best)
+        assert "Stop the server first" in refusal(best)
         zone.kill(best)
         course.inside.start(behind["name"])
         course.inside.save()
