@@ -27,6 +27,9 @@ def zone(tmp_path):
     local_commands.down(zone.directory)
 
 
+ONED = Path(sys.executable).with_name("oned")
+
+
 def run(*command, code=0):
     done = subprocess.run(
         command, env=os.environ | {"PATH": os.defpath}, capture_output=True, text=True, check=False
@@ -36,7 +39,7 @@ def run(*command, code=0):
 
 
 def test_vms_outlive_the_leader_and_a_second_run_only_repairs(zone):
-    printed = run(Path(sys.executable).with_name("oned"), "demo", "--dir", zone.directory)
+    printed = run(ONED, "demo", "--dir", zone.directory)
     commands = re.findall(r"^    (.*)", printed, re.MULTILINE)
 
     def paste(*words, code=0):
@@ -85,3 +88,18 @@ def test_vms_outlive_the_leader_and_a_second_run_only_repairs(zone):
     with socket.create_server(("127.0.0.1", port)):
         refused = paste("oned demo", code=1)
     assert refused.startswith(f"server-2 cannot start: another program uses its port {port}.")
+
+
+def test_refusals_name_a_way_that_works(zone, tmp_path):
+    run(ONED, "zone", "up", "--servers", "2", "--dir", zone.directory)
+    refused = run(ONED, "harden", "--confirm", "-c", zone.directory / "server-0/oned.conf", code=1)
+    assert "sealed backups" in run("sh", "-c", f"{ONED.parent}/{refused.partition('Run: ')[2]}")
+
+    run(ONED, "zone", "down", "--dir", zone.directory)
+    moved = zone.directory.rename(tmp_path / "moved")
+    refused = run(ONED, "zone", "up", "--dir", moved, code=1)
+    zone.directory.symlink_to(moved)
+    assert refused.startswith(f"This zone was created in {zone.directory}, ")
+    run(ONED, "zone", "up", "--dir", moved)
+    assert zone.load()
+    assert zone.client(zone.servers["server-1"].endpoint).call("one.cluster.allocate", "new") == 100

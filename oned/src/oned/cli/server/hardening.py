@@ -7,6 +7,7 @@ servers that are still to come, call over HTTP. The second turns HTTP off.
 from __future__ import annotations
 
 import os
+import shlex
 import socket
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
@@ -23,6 +24,7 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import parse_config, profile
+from oned.config.installation import installation_of
 from oned.errors import JoinError
 from oned.manual import cite
 from oned.model.accounts.protection import State
@@ -61,6 +63,9 @@ def harden(config_path: Path, *, https_only: bool, confirm: bool) -> None:
     joining.require_writable(path, "harden")
     is_packaged = units.adopt(path)
     machine = Layout(*load_settings(path))
+    if local := installation_of(machine.config, machine.environment).directory:
+        command = f"oned zone harden --dir {shlex.quote(local)}"
+        raise JoinError(f"This server is part of a local zone. Run: {command}")
     status = local_status(machine.config.admin)
     if not status.get("serving"):
         raise JoinError(

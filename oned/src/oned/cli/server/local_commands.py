@@ -103,9 +103,10 @@ def start_all(zone: LocalZone) -> None:
     and zone.json is updated.
 
     Raises:
-        CommandError: a server's port is in use.
+        CommandError: the zone's directory has moved, or a server's port is in use.
         ServerFailed: a server did not come up.
     """
+    _check_directory(zone)
     _check_ports(zone)
     try:
         if zone.founded:
@@ -118,6 +119,17 @@ def start_all(zone: LocalZone) -> None:
     finally:
         if zone.founded:
             zone.save()
+
+
+def _check_directory(zone: LocalZone) -> None:
+    """Raise ``CommandError`` if an oned.conf looks for its certificates where the zone once was."""
+    for name, server in zone.servers.items():
+        peers = server.config.peer.directory
+        if peers.parts[-2:] == (name, "peers") and not peers.parent.parent.exists():
+            raise CommandError(
+                f"This zone was created in {peers.parent.parent}, and its servers' settings name"
+                " that directory. Move it back, or put a symbolic link to it there"
+            )
 
 
 def _check_ports(zone: LocalZone) -> None:
