@@ -39,7 +39,9 @@ def manage(cluster: clusters.Cluster) -> Iterator[Callable[..., None]]:
         kube.run(*command, "--reset-values", "-f", "-", stdin=json.dumps(values), seconds=SECONDS)
 
     images = {name: before[name] for name in ("image", "onedImage")}
-    yield lambda *namespaces: install(images | {"watchNamespaces": namespaces})
+    # Earlier tests leave the zone that they share, and namespaces that are still being deleted.
+    others = {"abandonZones": ["e2e-*"]}
+    yield lambda *namespaces: install(images | others | {"watchNamespaces": namespaces})
     install(before)
 
 
