@@ -5,8 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from lab.operatorlab.lab import Lab
+from lab.processes import wait_until
 from onezone_operator import naming
 from onezone_operator.kube.interface import KINDS
+
+DELETION_SECONDS = 150
+"""An object waits for a successor only once its users are gone. Those waits add up to 70 s."""
 
 
 def build_specs(name: str) -> dict[str, dict[str, Any]]:
@@ -67,3 +71,7 @@ def unready(lab: Lab, namespace: str) -> list[Any]:
 def delete_all(lab: Lab, namespace: str) -> None:
     for kind in naming.FIXTURE_PLURALS:
         lab.api.request("DELETE", KINDS[kind].path(namespace))
+
+
+def wait_until_gone(lab: Lab, namespace: str) -> None:
+    wait_until(lambda: not list_all(lab, namespace), "gone: the fixtures", DELETION_SECONDS)

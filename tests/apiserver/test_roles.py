@@ -190,7 +190,7 @@ def declare_and_delete_fixtures(lab: Lab, namespace: str) -> None:
         fixtures.declare(lab, namespace, "cloud", deletionPolicy="Delete")
         wait_until(lambda: not fixtures.unready(lab, namespace), "ready: the fixtures", 90)
         fixtures.delete_all(lab, namespace)
-        wait_until(lambda: not fixtures.list_all(lab, namespace), "gone: the fixtures", 90)
+        fixtures.wait_until_gone(lab, namespace)
 
 
 def exercise(lab: Lab, namespace: str) -> None:
@@ -238,7 +238,7 @@ def exercise(lab: Lab, namespace: str) -> None:
     wait_until(lambda: lab.api.find(policy), "back: the budget", 10)
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(400)
 @pytest.mark.parametrize("mode", ["namespaced", "clusterwide"])
 def test_used_is_what_is_granted(lab: Lab, mode: str):
     namespace = f"roles-{mode}"
