@@ -1,7 +1,7 @@
 """OpenNebula's FireEdge in the operator's pods, behind Traefik, with the production profile.
 
 ``FIREEDGE_DIR`` names the directory ``src/fireedge`` of OpenNebula's source. Only its server has to
-be built.
+be built. It must be later than 7.4.0, which runs ``onevm save`` without the user's credentials.
 """
 
 from __future__ import annotations

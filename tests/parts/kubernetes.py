@@ -99,7 +99,7 @@ KUBERNETES = (
     on_kind(
         "kind-fireedge",
         "OpenNebula's FireEdge in the operator's pods, behind Traefik, through a failover. "
-        "Skipped unless `FIREEDGE_DIR` names a `src/fireedge` whose server is built",
+        "Skipped unless `FIREEDGE_DIR` names a `src/fireedge` after 7.4.0 whose server is built",
         files("tests/e2e", "fireedge"),
         "OpenSSH",
         "Traefik",
