@@ -121,7 +121,7 @@ def test_a_cloud_comes_rests_and_goes(lab: Lab, namespace: str):
             wait_until(lambda: any("in use" in it for it in told()), "told: in use", SECONDS)
             lab.api.request("DELETE", f"{ZONES}/namespaces/{namespace}/onezones")
             fixtures.delete_all(lab, namespace)
-            fixtures.wait_until_gone(lab, namespace)
+            wait_until(lambda: not fixtures.list_all(lab, namespace), "gone: all", SECONDS)
     finally:
         lab.end(operator)
 
