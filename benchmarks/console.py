@@ -30,6 +30,7 @@ from benchmarks.tables import Table
 from lab import browser, marketsite
 from lab.processes import BenchmarkError, cpu_seconds
 from oned.cli.server import local_commands
+from oned.console.forms.hosts import Flush
 
 OPEN_PAGES = 50
 LOADS = 3
@@ -94,7 +95,7 @@ def _load(chromium: Browser, login: StorageState, url: str) -> Load:
 
 def _open_flush(page: Page) -> float:
     """Open and cancel Flush on a host's page, and return the milliseconds until it had appeared."""
-    milliseconds = page.get_by_role("button", name="Flush", exact=True).evaluate(_TIME_FLUSH)
+    milliseconds = page.get_by_role("button", name=Flush.TITLE).evaluate(_TIME_FLUSH)
     dialog = page.locator("dialog")
     if dialog.locator(".callout.info").count() or not dialog.locator("button.danger").count():
         raise BenchmarkError(f"Flush has not found a host for every VM: {dialog.inner_text()}")
