@@ -99,8 +99,8 @@ def main() -> int:
     how.add_argument("--together", action="store_true", help="both at once, for a noisy machine")
     parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     asked = parser.parse_args()
-    if asked.write_table and (asked.together or asked.only != measured):
-        parser.error("--write-table needs all workloads, in turns")
+    if asked.write_table and asked.only != measured:
+        parser.error("--write-table needs all workloads")
     where = machine.describe(Path(tempfile.gettempdir()), machine.pin(2))
     with tempfile.TemporaryDirectory(prefix="oned-earlier-") as folder:
         history.extract(asked.commit, Path(folder))
@@ -110,7 +110,8 @@ def main() -> int:
             old, new = in_turns(Path(folder), asked.runs, asked.only)
     table, worse = judge(old, new)
     verdict = f"worse than {asked.commit}: {', '.join(worse) or 'nothing'}"
-    where.report("compared", table, verdict, write=asked.write_table)
+    name = "compared-together" if asked.together else "compared"
+    where.report(name, table, verdict, write=asked.write_table)
     return 1 if worse else 0
 
 
