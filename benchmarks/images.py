@@ -36,7 +36,7 @@ echo oneadmin:benchmark > /tmp/one_auth
 echo 'LISTEN_ADDRESS=127.0.0.1 PORT={} ADMIN=[LISTEN_ADDRESS=127.0.0.1, PORT={}]' > /tmp/oned.conf
 ONE_AUTH=/tmp/one_auth exec oned serve -c /tmp/oned.conf
 """
-_RUN = ("docker", "run", "--read-only", "--tmpfs=/tmp", "--tmpfs=/var/lib/one:mode=1777")
+_RUN = ("docker", "run", "--read-only", "--tmpfs=/tmp", "--tmpfs=/var/lib/one:uid=10001")
 
 
 @contextmanager
