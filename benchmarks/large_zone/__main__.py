@@ -68,7 +68,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="oned-benchmarks-") as folder:
         directory = (asked.keep or Path(folder)).absolute()
         directory.mkdir(parents=True, exist_ok=True)
-        where = machine.describe(directory, machine.pin(2))
+        # The CPUs of a shared machine differ in speed, so for --cpu both zones get the same one.
+        where = machine.describe(directory, machine.pin(1 if asked.cpu else 2))
         size = stages.Size(asked.hosts, asked.vms, asked.kills)
         if asked.cpu:
             name, table = "scale-cpu", compare_cpu(asked.against, hosts=size.hosts, vms=size.vms)
