@@ -25,7 +25,7 @@ NAMESPACES = 10
 """Namespaces over which the zones are spread."""
 NETWORK = "198.19.0.0/16"
 WRITING = frozenset({"create", "update", "patch", "delete"})
-PICKED_UP_SECONDS = 300.0
+PICKED_UP_SECONDS = 60.0
 MAKE_SECONDS = 3600.0
 RESTART_SECONDS = 300.0
 PASSES = "onezone_operator_pass_seconds_count"
