@@ -1,6 +1,6 @@
 module nfpm
 
-go 1.26.4
+go 1.27.0
 
 require github.com/goreleaser/nfpm/v2 v2.48.0
 

@@ -1,6 +1,6 @@
 module velero
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/sirupsen/logrus v1.9.4

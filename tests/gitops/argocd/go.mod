@@ -1,6 +1,6 @@
 module onezone/argocd
 
-go 1.25.5
+go 1.27.0
 
 require (
 	github.com/argoproj/argo-cd/v3 v3.2.11 // 3.2.12 does not compile.

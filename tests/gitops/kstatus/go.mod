@@ -1,6 +1,6 @@
 module onezone/kstatus
 
-go 1.22.0
+go 1.27.0
 
 require (
 	k8s.io/apimachinery v0.30.1
