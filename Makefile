@@ -1,9 +1,7 @@
 # `make help` lists the verbs marked with ##, and `make help ALL=1` also those marked with #.
 # A verb that depends on `deps` always runs, so it needs no .PHONY.
 
-# Prefer the distribution's Python (3.11 to 3.14, with venv): version managers build without
-# optimisation, and tests then take 1.5 times as long.
-PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib; print("/usr/bin/python3")' 2>/dev/null || echo python3)
+PYTHON ?= $(shell command -v python$(file < .python-version) || echo python3)
 BIN := .venv/bin
 RUN := $(BIN)/python -m
 CPUS := $(shell nproc)
@@ -11,7 +9,7 @@ CPUS := $(shell nproc)
 unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help run stop deps
 
-# A PYTHON that you name replaces a .venv of another Python. Otherwise, .venv stays as it is.
+# A PYTHON that you name replaces a .venv of another Python. Otherwise, only one that is too old is replaced.
 IDENTITY := -c 'import os, sys; print(os.path.realpath(sys.base_prefix), sys.version)'
 ifneq ($(origin PYTHON),file)
 ifneq ($(shell $(PYTHON) $(IDENTITY)),$(shell $(BIN)/python $(IDENTITY) 2>/dev/null || echo none))
@@ -47,7 +45,7 @@ registry-down: deps # stop that registry, and delete its content
 	$(RUN) tools.envs.registry down
 
 # Testing. tests/parts lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
-test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python (PYTHON=python3.14)
+test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python
 	$(RUN) tools.test $(or $(PARTS),quick)
 lint: deps ## check format, lint, types, import contracts, searches of XML, new JavaScript, generated files and the manual's links
 	$(RUN) tools.lint
@@ -146,7 +144,7 @@ site: deps ## build the manual as a site with search, in build/site/html; fails 
 screenshots: deps # take the manual's pictures of the console again
 	$(RUN) lab.apt chromium
 	$(RUN) tools.site.screenshots
-generate: deps ## write every generated file: SQL tables, CRDs, moved modules and those of `make docs`
+generate: deps ## write every generated file: SQL tables, CRDs and those of `make docs`
 	$(RUN) tools.generate
 crds tables: deps
 	$(RUN) tools.generate $@
@@ -165,5 +163,5 @@ publish: deps ## push dist/ to REGISTRY=host/path, and sign it with COSIGN_KEY=f
 lock: deps # resolve the dependencies again (LOCK_ARGS=--upgrade)
 	requirements/lock $(LOCK_ARGS)
 deps: .venv/.installed # create .venv with the locked development requirements; installs no system package
-.venv/.installed: requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
+.venv/.installed: .python-version requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
 	$(PYTHON) -m tools.envs.deps $(RECREATE)

@@ -1,5 +1,1 @@
 """Benchmarks of `oned`, compared with similar systems on the same machine in the same run."""
-
-from lab import compat
-
-compat.install(__name__)

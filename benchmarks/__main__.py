@@ -4,8 +4,6 @@ All systems run one after the other in one run, on the same CPUs and the same di
 same generator. A system that is not installed is named with the command that installs it.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """Draws the systems' write rates as the SVG picture of the page on performance."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from html import escape
 

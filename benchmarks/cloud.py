@@ -1,7 +1,5 @@
 """Measures how long a failover delays an open order, and the front-end's share of a VM's start."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -4,8 +4,6 @@ A second client asks for /livez without a pause. Its longest wait is an upper bo
 which the event loop was held, by the scrape or by anything else.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import sys

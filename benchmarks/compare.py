@@ -4,8 +4,6 @@ Each side runs its own benchmarks on its own servers, with this interpreter and 
 cancel out a machine whose speed drifts. The exit code is 1 if a median is more than 10 % worse.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -5,8 +5,6 @@ pages did, all from one server, while a client changes a VM twice a second and t
 monitored.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

@@ -3,8 +3,6 @@
 Each figure is a ratio of two measurements that take turns, so that both see the same machine.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -4,8 +4,6 @@ Servers, agent, rules and taps are real. The VMs get no QEMU: a missing PHYDEV s
 its rules are loaded, and the benchmark creates the taps.
 """
 
-from __future__ import annotations
-
 import argparse
 import socket
 import sys

@@ -3,8 +3,6 @@
 The zone is the one of ``benchmarks.importing``. A client writes ten times a second meanwhile.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -7,8 +7,6 @@ bytes of a call differ.
     python -m benchmarks.generator < load.json > outcome.json
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

@@ -4,8 +4,6 @@ Headers are sent without Huffman coding and without the dynamic table; answers' 
 decoded. A call succeeded when it has a message: an error has trailers only.
 """
 
-from __future__ import annotations
-
 import struct
 
 _DATA, _HEADERS, _RESET, _SETTINGS, _PING, _GOAWAY, _WINDOW = 0, 1, 3, 4, 6, 7, 8

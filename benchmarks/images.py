@@ -4,8 +4,6 @@ Each is built from its own Dockerfile. The base loses its bytecode first, becaus
 has none either. The containers are read-only, as in a pod, and listen only on loopback.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

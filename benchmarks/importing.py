@@ -4,8 +4,6 @@ Each VM has two disks, a NIC, a context and two history records: about 5 KB for 
 bodies. The dump is written by the real ``mariadb-dump``.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

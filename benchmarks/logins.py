@@ -5,8 +5,6 @@ a floating IP, so the next leader has seen none of them. The flood goes to the r
 which knows no password yet, and so has to hash every guess that it checks.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

@@ -1,7 +1,5 @@
 """Describes the benchmark machine: its hardware, its disk's latency and its background load."""
 
-from __future__ import annotations
-
 import os
 import platform
 import sys

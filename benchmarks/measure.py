@@ -1,7 +1,5 @@
 """Runs one load against one server, and measures the CPU time of every process."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """How long a guest does not answer during a live migration, compared with ``virsh migrate``."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import socket

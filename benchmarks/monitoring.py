@@ -3,8 +3,6 @@
 The hosts are dummies. Decoding the reports of real ones is measured apart, and added to the leader.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

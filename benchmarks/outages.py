@@ -4,8 +4,6 @@ Each server has a network namespace, with one network to its peers and another t
 client tries a write on a new connection every 50 ms: through the floating IP, or at a follower.
 """
 
-from __future__ import annotations
-
 import argparse
 import dataclasses
 import random

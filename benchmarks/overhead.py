@@ -4,8 +4,6 @@ All versions run with this interpreter and its libraries, at the same time and o
 that a machine whose speed drifts affects them alike.
 """
 
-from __future__ import annotations
-
 import argparse
 import compileall
 import os

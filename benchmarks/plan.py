@@ -1,7 +1,5 @@
 """The sizes and durations of the workloads, and the type of their results."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Self

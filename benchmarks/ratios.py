@@ -1,7 +1,5 @@
 """Ratios between the figures of a run, beyond those in the tables of writes."""
 
-from __future__ import annotations
-
 from benchmarks.plan import Values
 from benchmarks.systems import dqlite, etcd
 from benchmarks.tables import Table, ratio

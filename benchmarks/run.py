@@ -1,7 +1,5 @@
 """Runs the workloads on one system at a time."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Sequence

@@ -5,8 +5,6 @@ is idle for the first half, and 64 clients write in the second. The exit code is
 election or an automatic transfer of leadership, or if no server had the floating IP.
 """
 
-from __future__ import annotations
-
 import argparse
 import signal
 import subprocess

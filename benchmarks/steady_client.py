@@ -1,7 +1,5 @@
 """A client that tries a write on a new connection at a fixed rate, whatever became of the last."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

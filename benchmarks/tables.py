@@ -1,7 +1,5 @@
 """Tables as Markdown, aligned so that they read well on a terminal, too."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ On a shared machine speed changes within seconds, and differs between CPUs: runs
 differ by more than the code does. Here both sides have the same noise. Only ratios mean anything.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 A shared machine's speed drifts within a minute, so two single runs differ by more than the code.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

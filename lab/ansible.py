@@ -1,7 +1,5 @@
 """Installs Ansible for the tests, in an environment of its own: ``python -m lab.ansible``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lab.goprograms import NotBuilt

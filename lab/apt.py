@@ -4,8 +4,6 @@
 Without root or apt it only names them.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Debian's Chromium, driven by Playwright. It can resolve no name, so it reaches loopback only."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

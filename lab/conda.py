@@ -3,8 +3,6 @@
 ``python -m lab.conda PROGRAM...`` installs each into the user's cache, with micromamba.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

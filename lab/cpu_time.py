@@ -1,7 +1,5 @@
 """Reads how the machine's CPU time has been used."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

@@ -4,8 +4,6 @@
 A folder with a `go.mod` pins each program, and the binaries stay in the user's cache.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os

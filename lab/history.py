@@ -1,7 +1,5 @@
 """Earlier commits of this repository, to run beside the present code."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path
@@ -16,6 +14,7 @@ RELEASES = {
     "0.4": "09bc1d6b",
     "0.5": "b47dec71",
     "0.6": "ed14b612",
+    "0.7": "3b49096d",
 }
 LAST_RELEASE = [*RELEASES][-1]
 

@@ -1,7 +1,5 @@
 """Gives each test process its own network namespace, so that ports and routes cannot clash."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import shutil

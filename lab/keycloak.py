@@ -5,8 +5,6 @@ namespace with nothing but loopback, with a time limit, and with a private /run,
 would otherwise connect to the system's D-Bus. That needs root.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shlex

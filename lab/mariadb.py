@@ -3,8 +3,6 @@
 With ``ONEZONE_MYSQL=<directory of mysqld, mysql and mysqldump>`` it is Oracle's MySQL instead.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import shutil

@@ -1,7 +1,5 @@
 """A web server that answers like a marketplace of the driver ``one``, for tests."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import ssl
@@ -9,9 +7,9 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, TypeAlias
+from typing import Any
 
-Answer: TypeAlias = bytes | Callable[[BaseHTTPRequestHandler], None]
+type Answer = bytes | Callable[[BaseHTTPRequestHandler], None]
 
 
 def appliance(name: str, content: bytes = b"disk", **more: Any) -> dict[str, Any]:

@@ -1,7 +1,5 @@
 """Starts and stops the processes under test, and reads their CPU time and memory from /proc."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import random

@@ -4,8 +4,6 @@ A node has a loopback interface of its own. So one more server runs in each node
 namespace, on the same folder, and an image has the same name everywhere.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

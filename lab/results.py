@@ -1,7 +1,5 @@
 """Saves the results of runs, which name their date, commit and machine."""
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

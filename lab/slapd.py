@@ -1,7 +1,5 @@
 """A private OpenLDAP server, with LDAPS, StartTLS and memberOf."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Virtual environments for programs that are too large or too rarely used to belong in .venv."""
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import subprocess

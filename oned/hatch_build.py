@@ -1,7 +1,5 @@
 """Adds the manual's pages to the wheel and the sdist, from docs/ of the repository."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -12,7 +12,3 @@ hostile   clients that try to overload a server
 
 Run each with `python -m proof.NAME`. ``acceptance`` differs from these: it tests a user's own zone.
 """
-
-from lab import compat
-
-compat.install(__name__)

@@ -3,8 +3,6 @@
 The limits are the manual's, and not taken from the source.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import combinations, cycle
@@ -29,7 +27,7 @@ have to wait for an earlier sync.
 """
 
 WRITE_EVERY_SECONDS = 0.5
-PATIENCE_SECONDS = 30.0
+MAX_WAIT_SECONDS = 30.0
 """The timeout that the caller of ``keep_writing`` needs, so that it sees slow writes succeed."""
 
 

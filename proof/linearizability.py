@@ -12,8 +12,6 @@ failed call has no effect, so observing one is a violation.
 Pure: no I/O, clock or randomness. Times are numbers of any unit; only their order counts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum

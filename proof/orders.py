@@ -1,7 +1,5 @@
 """Orders as a leader sends them, for tests that talk to a host without a zone."""
 
-from __future__ import annotations
-
 import uuid
 from itertools import count
 from typing import Any, cast

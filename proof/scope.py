@@ -1,7 +1,5 @@
 """The scope of a fault: which servers it hits. The simulator and chaos try each in every scope."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Finds the modules that a program compiled because it had no valid bytecode for them."""
 
-from __future__ import annotations
-
 import re
 
 IMPORT_SERVER = "from oned.cli import startup; startup.import_server()"

@@ -23,7 +23,7 @@ import structlog
 import oned
 from lab import cpu_time, history, isolation
 from lab.goprograms import NotBuilt
-from oned import private
+from oned.base import private
 from tests import parts
 from tests.progress import Progress
 
@@ -56,7 +56,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.hookimpl(wrapper=True, optionalhook=True)
-def pytest_timeout_set_timer(settings: "Settings") -> Iterator[None]:
+def pytest_timeout_set_timer(settings: Settings) -> Iterator[None]:
     """Under ``nice``, extend a test's timeout by the time for which others occupied the CPUs."""
     result = yield
     time_out = signal.getsignal(signal.SIGALRM)

@@ -3,8 +3,6 @@
 Such code uses ``oned.model.pools.paths``, or ``oned.model.pools.search`` instead of SQL.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

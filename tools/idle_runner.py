@@ -1,7 +1,5 @@
 """Runs commands on the CPU time that other processes leave."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import threading

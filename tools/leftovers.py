@@ -1,7 +1,5 @@
 """Stops the processes that a test run started, also those that became daemons."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time

@@ -1,7 +1,5 @@
 """Runs the static checks that its arguments name, or all, and reports each that fails."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -4,8 +4,6 @@ The search knows no types. So a private attribute of an object other than ``self
 library's unless the same module defines that name.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

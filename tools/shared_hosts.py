@@ -1,7 +1,5 @@
 """Lets consecutive parts of the tests use the same full hosts, which take minutes to boot."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import uuid

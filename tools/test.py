@@ -8,8 +8,6 @@ The result of each part of `make test-all` is recorded as soon as it ends (tools
 continued. build/tests keeps the time of each test, and the output of parts in the background.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import math

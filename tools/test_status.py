@@ -4,8 +4,6 @@ proof/results/parts.csv records the results. A part is due unless it has passed 
 it has now (tests/parts/inputs.py).
 """
 
-from __future__ import annotations
-
 import csv
 import fcntl
 import subprocess
@@ -115,7 +113,7 @@ class Record:
         rows: list[tuple[str, ...]] = [(*Result._fields[:-1], "due")]
         rows += [(*result[:-1], due.get(result.part, "no")) for result in results]
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+        lines = ["  ".join(map(str.ljust, row, widths, strict=False)).rstrip() for row in rows]
         due_results = [result for result in results if result.part in due]
         return "\n".join([*lines, "", f"total: {_total(results)}", f"due: {_total(due_results)}"])
 
@@ -125,7 +123,7 @@ class Record:
             done = subprocess.run(
                 ["git", *arguments], cwd=self.root, capture_output=True, text=True, check=True
             )
-        except (OSError, subprocess.CalledProcessError):
+        except OSError, subprocess.CalledProcessError:
             return ""
         return done.stdout
 

@@ -3,8 +3,6 @@
 The times are those of the tests' setups, calls and teardowns, which overlap on several CPUs.
 """
 
-from __future__ import annotations
-
 import csv
 from collections import Counter
 from collections.abc import Iterable, Mapping

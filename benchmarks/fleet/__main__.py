@@ -7,8 +7,6 @@ instead of starting Python. They run no programs, keep their files in memory, an
 nor a network. Their VMs have a filtered NIC and no disk.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """Starts the processes that serve the simulated hosts, and collects what happens on them."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

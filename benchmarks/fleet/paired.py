@@ -1,7 +1,5 @@
 """Compares the leaders' CPU time in two fleets: at rest at once, and for VMs' starts in turns."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time
@@ -45,7 +43,7 @@ def measure(commit: str, *, hosts: int, vms_per_host: int, seconds: float) -> Ta
         ]
         memory = [*map(peak_mb, pids)]
         say("starting VMs")
-        turns = [[*map(_start, zones, fleets, rest)] for _ in range(TURNS)]
+        turns = [[*map(_start, zones, fleets, rest, strict=False)] for _ in range(TURNS)]
     table = Table(
         f"{hosts:,} hosts over SSH, with {hosts * vms_per_host:,} VMs",
         ("the leader", commit, "this code", "ratio"),

@@ -1,7 +1,5 @@
 """A steady trickle of writes and of orders, to see what delays them."""
 
-from __future__ import annotations
-
 import random
 import threading
 import time

@@ -4,8 +4,6 @@ It answers each line of JSON on standard input with one on standard output, and 
 of its input. See ``hosts`` for the other side.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import gc
@@ -16,11 +14,10 @@ import struct
 import sys
 import time
 from functools import partial
-from typing import Any, cast
+from typing import Any, cast, override
 
 import asyncssh
 import uvloop
-from typing_extensions import override
 
 from benchmarks.fleet.system import FleetSystem
 from oned.agent.protocol import wire

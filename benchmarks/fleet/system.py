@@ -1,12 +1,8 @@
 """The simulator's host, with reports as large as those of a server with two sockets."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
-from typing import TypeVar, cast
-
-from typing_extensions import override
+from typing import cast, override
 
 from oned.agent.facets.health import HEALTH, Account, Directory, Firewall, Setup
 from oned.agent.protocol import Report
@@ -15,8 +11,6 @@ from oned.agent.protocol.usage import DomainUsage, NodeUsage, Usage
 from oned.agent.system import Facet
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.system import SimSystem
-
-T = TypeVar("T")
 
 SHUTDOWN_SECONDS = 12.0
 """How long a guest takes to power off, which keeps its order open."""
@@ -87,7 +81,7 @@ class FleetSystem(SimSystem):
         host.health.shutdown_seconds = SHUTDOWN_SECONDS
 
     @override
-    def facet(self, facet: Facet[T]) -> T:
+    def facet[T](self, facet: Facet[T]) -> T:
         return cast("T", _Health()) if facet.name == HEALTH.name else super().facet(facet)
 
     @override

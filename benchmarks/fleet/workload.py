@@ -1,7 +1,5 @@
 """Fills a zone with simulated hosts and their VMs, and measures it."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Measures a zone while it grows, or compares its CPU time or speed with an earlier commit's."""
 
-from __future__ import annotations
-
 import argparse
 import signal
 import sys

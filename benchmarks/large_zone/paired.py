@@ -3,8 +3,6 @@
 Other work on the machine stretches the clock, but adds little CPU time, and the same to both sides.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections import defaultdict

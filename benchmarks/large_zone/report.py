@@ -1,7 +1,5 @@
 """Compares the figures of a zone at a fifth of its size and at its full size."""
 
-from __future__ import annotations
-
 from benchmarks.large_zone.stages import EMPTY, FIFTHS, FULL, PAGE, SMALL, Figures
 from benchmarks.tables import Table
 

@@ -4,8 +4,6 @@ Each gets a copy of one zone, and runs alone. So the machine must be quiet. They
 because the speed of a shared CPU can change by half from one minute to the next.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

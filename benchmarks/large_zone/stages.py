@@ -3,8 +3,6 @@
 The zone and the figures of each finished step stay in a directory, so a later run continues there.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

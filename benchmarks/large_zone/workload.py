@@ -1,7 +1,5 @@
 """Fills a zone of three real servers with hosts and VMs."""
 
-from __future__ import annotations
-
 import http.client
 import re
 import time

@@ -5,8 +5,6 @@ real SSH, on the same CPUs as the server. They return the records that the lost 
 the backup, 1 % of the VMs each are created, get a disk, and are terminated.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,14 +1,10 @@
 """One server whose files are below ``ONE_LOCATION``, set up as the packages do it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any
-
-from typing_extensions import override
+from typing import Any, override
 
 from benchmarks.systems.oned import Oned
 from lab import processes

@@ -1,7 +1,5 @@
 """Fills a zone, backs it up, changes some VMs, destroys the server, and measures the restore."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """``make bench WHAT=operator``: measures the operator with many zones, and with many fixtures."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

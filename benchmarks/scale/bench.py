@@ -1,7 +1,5 @@
 """One operator and hundreds of zones: how soon it sees a change, and what it costs."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

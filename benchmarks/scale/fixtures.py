@@ -1,7 +1,5 @@
 """One operator and a thousand fixtures of one zone, whose objects a real server has."""
 
-from __future__ import annotations
-
 import math
 import re
 import time

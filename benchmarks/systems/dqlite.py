@@ -1,7 +1,5 @@
 """dqlite: Debian's ``dqlite-demo``, an HTTP key-value store on the replicated SQLite."""
 
-from __future__ import annotations
-
 import http.client
 import shutil
 import subprocess
@@ -63,7 +61,7 @@ class Dqlite(Children):
         try:
             connection.request("GET", "/nothing")
             return connection.getresponse().status == http.client.OK
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         finally:
             connection.close()

@@ -1,7 +1,5 @@
 """etcd: three members of Debian's package, called over gRPC or over its JSON gateway."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json
@@ -76,7 +74,7 @@ class Etcd(Children):
             connection.request("POST", path, b"{}")
             found: dict[str, Any] = json.loads(connection.getresponse().read())
             return found
-        except (OSError, ValueError, http.client.HTTPException):
+        except OSError, ValueError, http.client.HTTPException:
             return {}
         finally:
             connection.close()

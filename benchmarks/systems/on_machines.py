@@ -1,7 +1,5 @@
 """`oned` and etcd with each server on a machine of its own: see ``lab.zonelab.machines``."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import signal

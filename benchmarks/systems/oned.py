@@ -1,7 +1,5 @@
 """`oned`: three real processes made by ``oned zone up``, called over XML-RPC."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

@@ -1,7 +1,5 @@
 """PySyncObj: three processes with its journal, each with a bare HTTP front in its own loop."""
 
-from __future__ import annotations
-
 import http.client
 import importlib.metadata
 import importlib.util
@@ -58,7 +56,7 @@ class PySyncObj(Children):
         try:
             connection.request("GET", "/leader")
             return connection.getresponse().read() == b"yes"
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         finally:
             connection.close()

@@ -9,8 +9,6 @@ That is when Raft demands it: of an entry before it is acknowledged to the leade
 before it is sent.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import socket

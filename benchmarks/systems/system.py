@@ -1,7 +1,5 @@
 """What a benchmark needs of a system: three servers, and the bytes of a call."""
 
-from __future__ import annotations
-
 import signal
 from abc import ABC, abstractmethod
 from pathlib import Path

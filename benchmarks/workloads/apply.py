@@ -4,8 +4,6 @@ Every write ends in ``Node.propose``: queue, core, log, group commit with fdatas
 caller's future. There is one voter, so that everything runs in this process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

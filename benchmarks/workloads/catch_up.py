@@ -1,7 +1,5 @@
 """Measures how long a follower takes to catch up after it was down."""
 
-from __future__ import annotations
-
 import signal
 import time
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ One client writes the same key repeatedly. On an error it tries the next server,
 own clients do not.
 """
 
-from __future__ import annotations
-
 import signal
 import socket
 import time

@@ -1,7 +1,5 @@
 """Measures the memory and CPU of an idle zone."""
 
-from __future__ import annotations
-
 import time
 
 from benchmarks.plan import Plan, Results, lacking

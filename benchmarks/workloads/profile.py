@@ -1,7 +1,5 @@
 """Profiles the leader with py-spy while 64 clients write, and sums the samples by package."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Reads by 64 clients of one server."""
 
-from __future__ import annotations
-
 from benchmarks.measure import Cost, measure
 from benchmarks.plan import Plan, Results, lacking
 from benchmarks.systems.system import System

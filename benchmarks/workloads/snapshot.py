@@ -3,8 +3,6 @@
 It reports the time until the server votes again, and the effect on the leader's clients.
 """
 
-from __future__ import annotations
-
 import random
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Acknowledged writes of 256 bytes at the leader, by 1 to 256 clients."""
 
-from __future__ import annotations
-
 from benchmarks.measure import Cost, measure
 from benchmarks.plan import Plan, Results, lacking
 from benchmarks.systems.system import System

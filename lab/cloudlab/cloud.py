@@ -1,7 +1,5 @@
 """A zone and the lab's hosts together, as an administrator sees them through the API."""
 
-from __future__ import annotations
-
 import re
 import time
 from base64 import b64encode

@@ -5,8 +5,6 @@ that names an order's term, subject and action, say that they have reached it, a
 lock. The orders of the next leader have another term, and pass.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 from enum import Enum

@@ -1,7 +1,5 @@
 """Drives one VM on the lab's hosts through the API, and kills the leader during its operations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

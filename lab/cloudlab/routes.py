@@ -3,8 +3,6 @@
 The servers share an address. So each gets its own SSH files, which name its own port.
 """
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import dataclass, fields
 from pathlib import Path

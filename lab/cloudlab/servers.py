@@ -1,7 +1,5 @@
 """Three real servers that can log in to the lab's hosts, and the faults of their leader."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import signal
@@ -10,7 +8,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from enum import Enum
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from lab.hostlab.lab import Lab
 from lab.zonelab.volumes import Snapshot
@@ -19,8 +17,6 @@ from oned.cli.client import Client
 from oned.cli.server.local_server import ssh_directory
 from oned.cli.server.local_zone import LocalZone
 from oned.net.pki.ssh import KNOWN_HOSTS, PUBLIC_KEY
-
-T = TypeVar("T")
 
 
 class Fault(Enum):
@@ -96,7 +92,7 @@ class Servers:
         logs = "".join(server.log.read_text() for server in self._zone.local.servers.values())
         return re.findall(r"^.*(?:Traceback|never retrieved).*", logs, re.MULTILINE)
 
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
 

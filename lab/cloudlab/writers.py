@@ -1,7 +1,5 @@
 """Guests that write to their disks all the time, and checks that none of their writes was lost."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Real hypervisors on this machine, each with its own network, files, sshd and libvirtd."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

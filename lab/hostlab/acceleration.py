@@ -1,7 +1,5 @@
 """Decides whether a lab uses this machine's KVM, or emulates processors."""
 
-from __future__ import annotations
-
 import os
 import threading
 from functools import cache

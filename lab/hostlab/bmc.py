@@ -1,7 +1,5 @@
 """A management controller for a lab host: OpenIPMI's simulator, in the switch's namespace."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 

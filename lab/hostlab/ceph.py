@@ -1,7 +1,5 @@
 """A real Ceph cluster on a lab's LAN. It is removed with the lab."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from datetime import datetime

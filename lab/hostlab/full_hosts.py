@@ -3,8 +3,6 @@
 The script of ``onehost prepare`` prepares it. The lab adds only what ``machine/setup`` does.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The lab's guests: a small Linux that answers HTTP, a bare boot sector, and a real Debian."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os
@@ -78,7 +76,7 @@ def page(address: str, path: str = "/") -> dict[str, Any]:
             connection.sock.settimeout(10)
             connection.request("GET", path)
             return dict(json.load(connection.getresponse()))
-        except (OSError, HTTPException, ValueError):
+        except OSError, HTTPException, ValueError:
             return {}
 
 

@@ -1,7 +1,5 @@
 """A host in namespaces: a process tree whose PID 1 is ``host/boot``."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shlex

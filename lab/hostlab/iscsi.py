@@ -1,7 +1,5 @@
 """A real iSCSI target with two portals on a lab's LAN. Only full hosts have an initiator."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

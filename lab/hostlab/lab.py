@@ -4,8 +4,6 @@ Everything a lab has is in its folder or ends with its processes. ``up`` and ``d
 repeated, and complete an interrupted run.
 """
 
-from __future__ import annotations
-
 import filecmp
 import json
 import os

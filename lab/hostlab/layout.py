@@ -1,7 +1,5 @@
 """A lab's folder, settings and LAN."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass

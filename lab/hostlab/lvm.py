@@ -1,7 +1,5 @@
 """Volume groups on the disk that full hosts share."""
 
-from __future__ import annotations
-
 import json
 import struct
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A real NFSv4 server with root_squash on a lab's LAN. Only full hosts have a client for it."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -3,8 +3,6 @@
 QEMU has no option for that: it decides which models are usable from a table in the program.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Open vSwitch on a host of the lab. Its userspace datapath needs no kernel module."""
 
-from __future__ import annotations
-
 from lab.hostlab.lab import Host
 
 PACKAGES = ("openvswitch-switch",)

@@ -1,7 +1,5 @@
 """The Debian packages that the lab needs. Hosts of its release run the machine's programs."""
 
-from __future__ import annotations
-
 import os
 import platform
 

@@ -1,7 +1,5 @@
 """Commands, and the lab's processes, which outlive the program that starts them."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
@@ -61,7 +59,7 @@ def pid_of(pid_file: Path) -> int:
     """The process that was started with this file, or 0."""
     try:
         pid = int(pid_file.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
     return pid if _pid_file(pid) == pid_file else 0
 

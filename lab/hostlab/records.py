@@ -1,7 +1,5 @@
 """What ran where, according to libvirt's hook and events. No code of oned is involved."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import re
@@ -39,7 +37,7 @@ def parse(host: str, text: str) -> list[Run]:
     running: dict[str, Run] = {}
     previous: dict[str, str] = {}
     found = _RECORD.findall(_CPU_EVENT.sub(r"\2 \1 \3", text))
-    for time, event, domain in sorted((float(time), *rest) for time, *rest in found):
+    for time, event, domain in sorted((float(at), what, name) for at, what, name in found):
         if event == "start":
             executes_from = math.inf if previous.get(domain) == "migrate" else time
             running[domain] = Run(domain, host, time, executes_from=executes_from)

@@ -1,7 +1,5 @@
 """The releases of Debian that hosts can have, and the setting that chooses them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 

@@ -3,8 +3,6 @@
 firewalld is only unpacked. Installed, it would filter this machine's own traffic.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """Network namespaces that stand in for guests where only their packets matter."""
 
-from __future__ import annotations
-
 import ctypes
 import fcntl
 import socket
@@ -11,12 +9,9 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
-from typing import TypeVar
 
 _CLONE_NEWNET, _CLONE_NEWNS = 0x4000_0000, 0x2_0000
 _SIOCETHTOOL, _ETHTOOL_STXCSUM = 0x8946, 0x17
-
-T = TypeVar("T")
 
 
 class Station:
@@ -28,7 +23,7 @@ class Station:
             raise PermissionError("a network namespace needs root")
         self.pid = self.call(threading.get_native_id)
 
-    def call(self, work: Callable[[], T]) -> T:
+    def call[T](self, work: Callable[[], T]) -> T:
         return self._thread.submit(work).result()
 
     def run(self, *command: str, stdin: str = "") -> str:

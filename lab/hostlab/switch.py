@@ -1,7 +1,5 @@
 """A lab's LAN: a bridge in its own network namespace, where Docker's firewall does not see it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

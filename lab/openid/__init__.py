@@ -3,8 +3,6 @@
 ``python -m lab.openid`` installs it into the user's cache. It accepts any password.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

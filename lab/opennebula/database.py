@@ -1,7 +1,5 @@
 """Adds VMs with their history and usage to the objects, and writes the database."""
 
-from __future__ import annotations
-
 import base64
 import json
 import sqlite3

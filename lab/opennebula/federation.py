@@ -1,7 +1,5 @@
 """The databases of a federation's zones, whose shared tables are copies of the master's."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 
 from lab.opennebula.database import Database

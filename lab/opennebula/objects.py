@@ -1,15 +1,13 @@
 """The objects of an OpenNebula as nested dicts, and methods that add the common kinds."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import defaultdict
 from ipaddress import IPv4Address
-from typing import Any, TypeAlias
+from typing import Any
 
 from lab.opennebula.tables import POOLS
 
-Items: TypeAlias = dict[str, Any]
+type Items = dict[str, Any]
 
 TIME = 1_700_000_000
 ONEADMIN_PASSWORD = "opennebula"

@@ -1,7 +1,5 @@
 """OpenNebula's tables, and its way of writing XML."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 from xml.sax.saxutils import escape

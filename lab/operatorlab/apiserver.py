@@ -5,8 +5,6 @@ when the API server's own behaviour matters: versions, conflicts, watches, admis
 audit. The binary is the same as in the test cluster's nodes.
 """
 
-from __future__ import annotations
-
 import functools
 import http.client
 import json
@@ -177,7 +175,7 @@ class ApiServer:
             raise BenchmarkError(f"etcd or the API server ended: {log[-1500:]}")
         try:
             return self._ask("GET", "/readyz")[0] == _OK
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
 
     # Users

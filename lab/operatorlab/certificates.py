@@ -1,7 +1,5 @@
 """Gives simulated servers the API certificate that their pods mount, also after it is renewed."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib

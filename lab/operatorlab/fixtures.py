@@ -1,7 +1,5 @@
 """Fixtures that need no real host, for tests and the benchmark."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from lab.operatorlab.lab import Lab

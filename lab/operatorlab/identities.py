@@ -1,7 +1,5 @@
 """The CA, the server's certificate and users' certificates of an API server for tests."""
 
-from __future__ import annotations
-
 import ipaddress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An API server, simulated servers, and operators as processes: for tests and the benchmark."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

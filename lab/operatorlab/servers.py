@@ -4,8 +4,6 @@ Each server has its own address, since the ports are fixed. Raft is barely model
 the operator is measured. Calls on a zone's objects go to a real server, if the lab has one.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import ssl

@@ -4,8 +4,6 @@
 Kubernetes' own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ipaddress

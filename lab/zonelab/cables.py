@@ -1,7 +1,5 @@
 """Gives each server of a zone on loopback an interface for the floating IP, with its own cable."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

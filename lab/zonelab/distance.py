@@ -3,8 +3,6 @@
 It delays IP packets, and so TCP's acknowledgements too. A TCP proxy would acknowledge at once.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import heapq

@@ -1,7 +1,5 @@
 """Runs the programs as on a server's own machine, with its files below ``ONE_LOCATION``."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

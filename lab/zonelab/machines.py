@@ -3,8 +3,6 @@
 Nothing has a name or an address outside of the namespaces, so labs can run beside each other.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import shutil

@@ -5,8 +5,6 @@ harder test than lost data. A connection's source is identified by the process t
 end of its socket.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Iterable, Mapping

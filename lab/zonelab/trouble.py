@@ -1,7 +1,5 @@
 """Injects disk, clock and resolver faults into a server's process, with a preloaded library."""
 
-from __future__ import annotations
-
 import mmap
 import shutil
 import struct

@@ -1,7 +1,5 @@
 """Snapshots of the servers' volumes, as a storage system takes them."""
 
-from __future__ import annotations
-
 import signal
 
 from lab.zonelab.zone import Zone

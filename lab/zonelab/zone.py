@@ -1,7 +1,5 @@
 """A zone of real processes whose peers meet through the network of ``lab.zonelab.network``."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io

@@ -3,8 +3,6 @@
 The zone is found as by the commands, such as onevm. Its leader changes twice.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal
@@ -14,11 +12,11 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple, NoReturn
 
+from oned.base.errors import OnedError
 from oned.cli.credentials import find_session
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import usual_client
 from oned.cli.toolkit.session import Session
-from oned.errors import OnedError
 from proof.acceptance import Failed, NotTested
 from proof.acceptance.machines import NEEDS, Ssh
 from proof.acceptance.steps import Acceptance, Step

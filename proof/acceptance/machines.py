@@ -1,7 +1,5 @@
 """Reads hosts and servers over SSH, independently of the zone. It changes nothing on them."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The steps of the acceptance test, in their order."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

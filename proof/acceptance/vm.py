@@ -1,7 +1,5 @@
 """Operates the test's VM, and verifies its guest. No other VM is ever changed."""
 
-from __future__ import annotations
-
 import socket
 import time
 import uuid
@@ -143,5 +141,5 @@ class Vm:
             self.oid = int(vm.findtext("ID", ""))
             try:
                 self.operate("action", "terminate-hard")
-            except (ApiError, Failed):
+            except ApiError, Failed:
                 self.operate("recover", _RECOVER_DELETE)

@@ -1,7 +1,5 @@
 """``python -m proof.chaos``: injects faults into real servers, and checks the results."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import random
@@ -20,7 +18,7 @@ from lab.mariadb import MariaDB
 from lab.results import current_commit
 from lab.zonelab.cables import Cables, own_network
 from lab.zonelab.zone import SCHEMA, NotConverged, Zone
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from proof.chaos import judgement
 from proof.chaos.clients import Caller, Client, Keys, Records
 from proof.chaos.nemesis import DEFAULT_FAULTS, FAULTS, Nemesis

@@ -4,8 +4,6 @@ A call counts as failed only if the server says that it was not executed, or if 
 made. After any other error its outcome is unknown.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import ssl
@@ -113,7 +111,7 @@ class Caller:
             return Answer(Outcome.FAILED, None, "no connection")
         except TimeoutError:
             return Answer(Outcome.UNKNOWN, None, "no answer in time")
-        except (aiohttp.ClientError, OSError):
+        except aiohttp.ClientError, OSError:
             return Answer(Outcome.UNKNOWN, None, "connection lost")
 
 

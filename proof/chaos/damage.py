@@ -1,7 +1,5 @@
 """Damages the files of a database while its server is down."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from pathlib import Path

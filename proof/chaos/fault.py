@@ -1,7 +1,5 @@
 """What all faults have in common."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Sequence

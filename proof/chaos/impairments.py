@@ -1,7 +1,5 @@
 """Faults that leave servers alive. If only the leader has one, a fit server must replace it."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import time

@@ -1,7 +1,5 @@
 """The checks after the zone has healed: equal tables, and linearizable histories."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

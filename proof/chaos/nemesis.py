@@ -1,7 +1,5 @@
 """Faults, each with a start and a stop, in an order drawn from a seed."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import signal
@@ -13,7 +11,7 @@ from typing import ClassVar
 
 from lab.zonelab.trouble import Trouble
 from lab.zonelab.zone import Zone
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from proof.availability import SYNC_SECONDS_MAX
 from proof.chaos import damage, watch
 from proof.chaos.clients import Caller

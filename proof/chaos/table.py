@@ -1,7 +1,5 @@
 """Saves the latest run in proof/results, with a row for each zone."""
 
-from __future__ import annotations
-
 from lab.results import save_proof
 
 HEAD = (

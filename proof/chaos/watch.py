@@ -1,12 +1,10 @@
 """Applies the rules of ``proof.availability`` to real servers, while one fault lasts."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from typing import Any
 
-from proof.availability import PATIENCE_SECONDS, Availability, majorities
+from proof.availability import MAX_WAIT_SECONDS, Availability, majorities
 from proof.chaos.clients import Caller
 from proof.chaos.fault import Fault, Unmet
 
@@ -32,7 +30,7 @@ async def hold(fault: Fault, seconds: float) -> str:
     running = [name for name in zone.names if not (fault.stops_process and name in fault.victims)]
     syncing = [name for name in running if not (fault.stops_disk and name in fault.victims)]
     starting = set(running)
-    caller = Caller(zone.endpoints(), zone.session, PATIENCE_SECONDS, trust=zone.trust)
+    caller = Caller(zone.endpoints(), zone.session, MAX_WAIT_SECONDS, trust=zone.trust)
     writer = asyncio.create_task(availability.keep_writing(caller))
     try:
         while availability.written_at < end or starting.intersection(syncing):

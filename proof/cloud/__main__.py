@@ -1,7 +1,5 @@
 """Every operation under every fault of the leader, at every moment, on real hypervisors."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

@@ -1,11 +1,9 @@
 """Every operation that sends an order: how to get there, ask for it, and check the result."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 from xml.etree import ElementTree as ET
 
 from lab.cloudlab.cloud import IMAGE_READY, RECOVER, Cloud, id_of, state_of
@@ -14,7 +12,7 @@ from lab.hostlab import guests
 from oned.model.vm_states import State
 from oned.resources.vms import lifecycle
 
-Facts: TypeAlias = Iterator[tuple[str, object, object]]
+type Facts = Iterator[tuple[str, object, object]]
 """Each fact's name, its actual value, and its expected final value."""
 
 
@@ -32,7 +30,7 @@ class Subject(NamedTuple):
         ]
 
 
-Request: TypeAlias = Callable[[], Subject]
+type Request = Callable[[], Subject]
 
 
 def _new_image(cloud: Cloud, template: str = "") -> int:
@@ -149,7 +147,7 @@ class VmOperation:
         yield "boots in the image", saved, self.boots if self.persistent else 0
 
 
-Operation: TypeAlias = ImageOperation | VmOperation
+type Operation = ImageOperation | VmOperation
 
 OPERATIONS: tuple[Operation, ...] = (
     ImageOperation("create --path", "import"),

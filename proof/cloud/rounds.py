@@ -1,7 +1,5 @@
 """A round holds many operations at chosen moments, and injects one fault of the leader."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 It needs ip, cc, this repository's history, and root or user namespaces.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import shutil

@@ -1,7 +1,5 @@
 """The procedures of the manual's pages for bare metal. Each raises BenchmarkError if it fails."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

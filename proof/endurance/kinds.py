@@ -3,8 +3,6 @@
 They build on the cloud of ``oned demo``. A *mark* is the visible trace of one change to an object.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, ClassVar

@@ -10,8 +10,6 @@ list    has the tenant's true facts of that kind as its result
 A write with an unknown outcome may take effect at any later time, or never.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ a fault, a change of the leader and a sample, and some with a backup. Those of t
 the caches fill. Only the samples of the rest, the *steady phase*, are judged.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

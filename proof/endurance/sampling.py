@@ -1,7 +1,5 @@
 """Measures the servers' memory and descriptors, and their CPU time for a fixed set of calls."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

@@ -4,8 +4,6 @@ In each *turn*, a tenant lists its objects of one kind, and then creates, change
 It acts only on that list, so it needs no recovery after a failed call or a restore.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -3,8 +3,6 @@
 Each series is judged by the medians of its first and last third, which ignore brief peaks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from statistics import median

@@ -3,8 +3,6 @@
 It needs a network namespace of its own, because its ports are fixed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io

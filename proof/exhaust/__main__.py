@@ -1,7 +1,5 @@
 """``python -m proof.exhaust``: every reachable state of small zones."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

@@ -1,7 +1,5 @@
 """The bounds of a search: how often each event may happen, and the initial state."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields
 from enum import IntEnum
 

@@ -1,7 +1,5 @@
 """The predefined searches: small zones, each with a budget for different events."""
 
-from __future__ import annotations
-
 from proof.exhaust.bounds import Bounds
 
 DEFAULT = (

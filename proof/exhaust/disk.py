@@ -1,7 +1,5 @@
 """The model of a server's database, and the invariants of its transactions."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.raft.types import NO_SERVER, Configuration, Entry, HardState, Index, Term

@@ -1,7 +1,5 @@
 """The events of one server: messages, timers, disk, clients and crashes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial

@@ -1,8 +1,7 @@
 """Converts between a running Raft core and an immutable value."""
 
-from __future__ import annotations
-
 from collections import deque
+from typing import cast
 
 from oned.raft.leader_state import Leadership, Transfer
 from oned.raft.log import Log
@@ -111,12 +110,7 @@ def _without_messages(write: Write) -> Write:
 
 
 def _messages(mailbox: Mailbox, numbers: tuple[int, ...]) -> tuple[Message, ...]:
-    found = []
-    for number in numbers:
-        message = mailbox.messages[number]
-        assert isinstance(message, Message)
-        found.append(message)
-    return tuple(found)
+    return tuple(cast("Message", mailbox.messages[number]) for number in numbers)
 
 
 def _freeze_log(log: Log) -> Tail:

@@ -4,8 +4,6 @@ History is one value: the entries that were ever committed, each with the term o
 that committed it first. It outlives every crash.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.raft.types import Entry, Index, ServerId, Term

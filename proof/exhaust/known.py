@@ -1,7 +1,5 @@
 """Lists the core's attributes, so that the search refuses a core with unknown state."""
 
-from __future__ import annotations
-
 from dataclasses import fields, is_dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Interns messages as small integers, and maps them under a renaming of the servers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields, replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Breadth-first search: visits every state once, and finds the shortest path to a violation."""
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Callable, Iterator

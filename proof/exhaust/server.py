@@ -4,8 +4,6 @@ Of time nothing is kept in the value. Every event brings its own moment, on eith
 deadline that the core compares it with: clocks may run as they like.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oned.raft.log import Log

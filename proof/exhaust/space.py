@@ -3,8 +3,6 @@
 A state is a few small integers, and a transition a few lookups in the cached steps of servers.
 """
 
-from __future__ import annotations
-
 from itertools import combinations, groupby, permutations, product
 
 from oned.raft.quorum import majority

@@ -1,7 +1,5 @@
 """The initial states of searches. Each is reachable from a new zone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.raft.types import (

@@ -4,8 +4,6 @@ The core is deterministic and has no I/O, so each pair is run only once on the s
 many states of the zone contain it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import permutations
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Saves the latest run of each search as a row in proof/results/exhaust.md."""
 
-from __future__ import annotations
-
 from lab.results import PROOF, machine, save, today
 from proof.exhaust.search import Found
 

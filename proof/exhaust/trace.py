@@ -1,7 +1,5 @@
 """Formats the trace of a violation."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

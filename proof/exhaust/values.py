@@ -3,8 +3,6 @@
 It has no times (see ``server``), and nothing that only reads and leases need.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.raft.progress import Flow

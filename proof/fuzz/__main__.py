@@ -1,7 +1,5 @@
 """``python -m proof.fuzz``: mutated calls, frames and dumps against the shipped code."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

@@ -3,8 +3,6 @@
 The caller is an ordinary user, so no mutation may change other users' objects.
 """
 
-from __future__ import annotations
-
 import re
 import time
 import xmlrpc.client

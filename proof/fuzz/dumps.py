@@ -1,7 +1,5 @@
 """Mutated SQL dumps for ``onedb import``. Each is converted, refused, or reported as damaged."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from functools import cache

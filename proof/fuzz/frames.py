@@ -1,10 +1,8 @@
 """Fuzzes peer frames. Each must be refused as malformed, or decode to one that can be encoded."""
 
-from __future__ import annotations
-
 from random import Random
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.node.transport.codec import (
     PROTOCOL,
     Adopt,

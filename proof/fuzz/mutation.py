@@ -1,10 +1,7 @@
 """Changes bytes as a careless or hostile sender would; the same seed changes them the same way."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import TypeAlias
 
 MUTATIONS_MAX = 4
 LENGTH_MAX = 200_000
@@ -12,7 +9,7 @@ LENGTH_MAX = 200_000
 _DIGITS = frozenset(b"0123456789")
 _NUMBERS = (b"-1", b"0", b"2147483648", b"-9223372036854775809", b"1e999", b"0x10", b"9" * 400)
 
-_Mutation: TypeAlias = Callable[[Random, bytes, Sequence[bytes]], bytes]
+type _Mutation = Callable[[Random, bytes, Sequence[bytes]], bytes]
 
 
 def _flip(random: Random, data: bytes, _: Sequence[bytes]) -> bytes:

@@ -3,8 +3,6 @@
 Each in a zone of its own: a writer and heartbeats must get through.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json
@@ -54,7 +52,7 @@ class Writer:
             started = time.monotonic()
             try:
                 self._write()
-            except (OSError, http.client.HTTPException, AssertionError):
+            except OSError, http.client.HTTPException, AssertionError:
                 self.errors += 1
                 self.close()
             self.seconds.append(time.monotonic() - started)

@@ -4,8 +4,6 @@ JSON is the result of ``prepare``. Some clients have no login, and some are ordi
 repeats one request that could stall a server or fill its memory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys
@@ -14,7 +12,7 @@ import xmlrpc.client
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, suppress
-from typing import Any, TypeAlias
+from typing import Any
 from urllib.parse import urlsplit
 
 from oned.transactions.throttle import BULK
@@ -28,9 +26,9 @@ PASSWORD = "pw"
 TYPE = 666
 DOCUMENTS = 16
 DOCUMENT_BYTES = 1 << 20
-PATIENCE_SECONDS = 5.0
+MAX_WAIT_SECONDS = 5.0
 
-Stream: TypeAlias = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+type Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class Client:
@@ -57,7 +55,7 @@ class Client:
             head = f"POST /RPC2 HTTP/1.0\r\nHost: a\r\nContent-Length: {len(body)}\r\n\r\n".encode()
             writer.write(head + body[: len(body) - hold_back])
             if not read:
-                await asyncio.sleep(PATIENCE_SECONDS)
+                await asyncio.sleep(MAX_WAIT_SECONDS)
             while read and await reader.read(1 << 18):
                 pass
 
@@ -90,7 +88,7 @@ async def idle(client: Client) -> None:
     for each in connections:
         _, writer = await each.__aenter__()
         writer.write(b"P")
-    await asyncio.sleep(PATIENCE_SECONDS)
+    await asyncio.sleep(MAX_WAIT_SECONDS)
     for each in connections:
         await each.__aexit__(None, None, None)
 

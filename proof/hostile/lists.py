@@ -5,8 +5,6 @@ followers' tables, which is up to two heartbeats in a quiet zone. A busy machine
 too, so a baseline is measured first.
 """
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 import sys

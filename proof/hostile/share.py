@@ -1,7 +1,5 @@
 """Limits a process to a share of one core, where this machine has cgroups that may be written."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

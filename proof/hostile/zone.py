@@ -1,7 +1,5 @@
 """A zone of three servers on this machine, and what one sees of them from outside."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
@@ -10,9 +8,9 @@ import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
-Server: TypeAlias = "dict[str, Any]"
+type Server = "dict[str, Any]"
 
 
 class Zone(NamedTuple):

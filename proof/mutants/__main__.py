@@ -1,7 +1,5 @@
 """``python -m proof.mutants``: put each fault into the source; the simulator must find it."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

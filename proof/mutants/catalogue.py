@@ -1,7 +1,5 @@
 """All mutants, in the order in which they are tried."""
 
-from __future__ import annotations
-
 from proof.discovery import modules_of
 from proof.mutants.mutant import Mutant
 

@@ -1,15 +1,12 @@
 """Makes ``import`` give a mutant's text in place of the shipped one."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping, Sequence
 from importlib.abc import MetaPathFinder
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import spec_from_file_location
 from types import CodeType, ModuleType
-
-from typing_extensions import override
+from typing import Any, cast, override
 
 from proof.mutants.mutant import Mutant, mutated_sources, source_path
 
@@ -44,7 +41,8 @@ class _Finder(MetaPathFinder):
         if text is None:
             return None
         file = str(source_path(fullname))
-        return spec_from_file_location(fullname, file, loader=_Loader(fullname, file, text))
+        loader = cast("Any", _Loader(fullname, file, text))  # The stubs reject FileLoader.
+        return spec_from_file_location(fullname, file, loader=loader)
 
 
 def install(mutant: Mutant) -> None:

@@ -1,7 +1,5 @@
 """The type of a mutant: a name, the property that it breaks, and its edits to the source."""
 
-from __future__ import annotations
-
 import importlib.util
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Runs the mutants in parallel, and records the rule and the number of seeds that find each."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

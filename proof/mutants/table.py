@@ -1,7 +1,5 @@
 """Saves the latest run in proof/results: a row for each mutant."""
 
-from __future__ import annotations
-
 import csv
 
 from lab.results import PROOF

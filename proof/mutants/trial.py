@@ -3,8 +3,6 @@
 It imports nothing of the servers before the mutant is in place.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

@@ -1,7 +1,5 @@
 """``python -m proof.sim``: runs thousands of seeds, or prints the trace of one."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import os

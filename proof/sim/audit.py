@@ -1,7 +1,5 @@
 """The rule that each change of a client has exactly one audit record, whichever server dies."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterator

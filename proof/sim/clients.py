@@ -1,7 +1,5 @@
 """The clients of ``proof.chaos`` over simulated connections: same calls, same judgement."""
 
-from __future__ import annotations
-
 import asyncio
 import xmlrpc.client
 from collections.abc import Callable, Coroutine
@@ -45,7 +43,7 @@ class SimCaller:
             return Answer(Outcome.FAILED, None, "no connection")
         except TimeoutError:
             return Answer(Outcome.UNKNOWN, None, "no answer in time")
-        except (aiohttp.ClientError, OSError):
+        except aiohttp.ClientError, OSError:
             return Answer(Outcome.UNKNOWN, None, "connection lost")
 
 

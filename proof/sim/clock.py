@@ -1,7 +1,5 @@
 """True time, and each machine's skewed clocks."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

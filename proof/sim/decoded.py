@@ -3,8 +3,6 @@
 Each entry is compared with a new decoding of its body, before it is dropped and when a run ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

@@ -5,8 +5,6 @@ A crash keeps any prefix of the unsynced commits. So an image of each is kept, a
 one.
 """
 
-from __future__ import annotations
-
 import errno
 import random
 import sqlite3

@@ -5,8 +5,6 @@ of one fault as much as the presence of another. Each fault has its own random g
 omitting one does not change the others' draws.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Tries something on a copy of a world, so that runs with the same beginning share it."""
 
-from __future__ import annotations
-
 import gc
 import os
 import pickle

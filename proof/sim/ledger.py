@@ -4,8 +4,6 @@ Every committed entry is applied once and in order to a reference database, by c
 independent of the servers'. Their tables must equal it at every index.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sqlite3
@@ -79,7 +77,7 @@ class Reference:
             touched |= self._touched[number]
         return {table: self._at[index][table] for table in sorted(touched)}
 
-    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row]:
         yield from self.rows(sql, parameters)
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:

@@ -4,15 +4,12 @@ A full batch, a closed window or an evicted entry then takes a dozen entries ins
 FoundationDB calls this "buggify".
 """
 
-from __future__ import annotations
-
 import random
 from types import ModuleType
-from typing import TypeAlias
 
 from oned.raft import leader_state, log, progress
 
-Limits: TypeAlias = tuple[tuple[ModuleType, str, int], ...]
+type Limits = tuple[tuple[ModuleType, str, int], ...]
 
 SMALL: Limits = (
     (leader_state, "BATCH_ENTRIES", 4),

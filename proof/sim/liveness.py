@@ -3,8 +3,6 @@
 Limits are in election timeouts and heartbeats, on the slowest machine's clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

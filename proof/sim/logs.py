@@ -1,7 +1,5 @@
 """The logs of simulated servers."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys

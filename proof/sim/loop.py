@@ -5,8 +5,6 @@ depends only on its seed. A paused process holds its due callbacks until it resu
 never runs again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
@@ -16,9 +14,7 @@ from asyncio import events
 from collections import deque
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Executor
-from typing import Any
-
-from typing_extensions import override
+from typing import Any, override
 
 from proof.sim.clock import Clock
 
@@ -135,7 +131,7 @@ class Loop(asyncio.AbstractEventLoop):
         events._set_running_loop(self)
         try:
             handle._context.run(handle._callback, *handle._args)
-        except (SystemExit, KeyboardInterrupt):
+        except SystemExit, KeyboardInterrupt:
             raise
         except BaseException as error:  # noqa: BLE001 (as asyncio does)
             self.call_exception_handler({"exception": error})

@@ -1,7 +1,5 @@
 """A simulated server: a process with a disk and a clock, which can be paused and killed."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random
@@ -10,9 +8,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, Protocol
-
-from typing_extensions import override
+from typing import Any, Protocol, override
 
 from oned.api.dispatcher import Dispatcher
 from oned.api.services import Services

@@ -6,8 +6,6 @@ direction waits, and arrives stale once the cut heals, or is lost in a reset. A 
 acknowledges a knock even while its process is paused.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import zlib

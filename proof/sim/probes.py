@@ -1,13 +1,9 @@
 """A simulated server's probes: the shipped ones of CPU and disk, and one of its link to clients."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterator, Mapping
-from typing import Any, Protocol
-
-from typing_extensions import override
+from typing import Any, Protocol, override
 
 from oned.fitness import pace
 from oned.fitness.impairments import ADDRESS, Finding

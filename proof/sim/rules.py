@@ -3,8 +3,6 @@
 Each rule has a name, by which violations and mutants are reported. The first violation ends a run.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import traceback
 import zlib

@@ -1,7 +1,5 @@
 """One seed from the first event to the verdict."""
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import random
@@ -12,7 +10,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TypeVar
 
 from oned.model.tables import levels
 from proof.linearizability import Outcome
@@ -32,10 +29,6 @@ FIVE_SERVERS_EVERY = 4
 """One seed in this many has five servers, the others three."""
 
 WORK = ("register", "set", "allocation", "register")
-
-A = TypeVar("A")
-R = TypeVar("R")
-T = TypeVar("T", bound=Trial)
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +106,7 @@ def plan(seed: int) -> list[Fault]:
     return faults.plan(seed, HOSTILE_SECONDS)
 
 
-def run_world(
+def run_world[T: Trial](
     seed: int, build: Callable[[Path], T], live: Callable[[T], None], *, verbose: bool
 ) -> tuple[T, Result]:
     """Build a trial in a directory, and have it ``live`` to its end or its first violation."""
@@ -152,7 +145,7 @@ def run_world(
     )
 
 
-def in_parallel(work: Callable[[A], R], items: Iterable[A], jobs: int) -> Iterator[R]:
+def in_parallel[A, R](work: Callable[[A], R], items: Iterable[A], jobs: int) -> Iterator[R]:
     """The results as they come, from so many processes."""
     if jobs == 1:
         yield from map(work, items)

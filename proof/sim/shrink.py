@@ -1,7 +1,5 @@
 """Shrinks a failing plan by omitting faults for as long as the rule still breaks."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from proof.sim.run import Result

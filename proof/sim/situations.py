@@ -1,7 +1,5 @@
 """Building blocks of scenarios."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The kinds of seeds: a zone, VMs, series, restores, three zones, impairments, shared faults."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

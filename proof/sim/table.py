@@ -1,7 +1,5 @@
 """Sums up the results of many seeds."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 

@@ -5,25 +5,22 @@ links and frames are the shipped ones. ``Session`` stands where the API's forwar
 client.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, Protocol, override
 
 import aiohttp
 from multidict import CIMultiDict
-from typing_extensions import override
 
 from oned.api import attempts
 from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
 from oned.api.steps.request import Envelope
-from oned.background import Supervisor
-from oned.errors import PeerError
+from oned.base.background import Supervisor
+from oned.base.errors import PeerError
 from oned.fitness.reports import FitnessReport
 from oned.net.tcp import TcpState
 from oned.node import Node

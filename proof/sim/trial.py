@@ -1,13 +1,10 @@
 """The operations and queries on a world that faults, scenarios and runs use."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TypeAlias
 
 from oned.raft.machine import Raft
 from oned.raft.progress import Flow
@@ -30,8 +27,8 @@ ANSWERED_SECONDS = 8.0
 """Longer than a client's timeout."""
 
 
-Stop: TypeAlias = Callable[[], object]
-Begin: TypeAlias = Callable[["Trial", random.Random], Stop | None]
+type Stop = Callable[[], object]
+type Begin = Callable[["Trial", random.Random], Stop | None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """The simulated world: machines, network, clients, and time that advances only by events."""
 
-from __future__ import annotations
-
 import random
 import zlib
 from collections.abc import Callable, Iterator

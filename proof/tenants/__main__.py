@@ -1,7 +1,5 @@
 """``python -m proof.tenants``."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections import Counter

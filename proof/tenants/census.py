@@ -1,17 +1,15 @@
 """Reads all objects of a zone through its API, as oneadmin."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from lxml import etree
 from lxml.etree import _Element
 
 from oned.resources.catalogue import all_methods
 
-Element: TypeAlias = _Element
-Census: TypeAlias = dict[str, dict[int, Element]]
+type Element = _Element
+type Census = dict[str, dict[int, Element]]
 """Objects by the noun in their methods' names, and by ID. VMs that are done are left out."""
 
 _REGISTRY = all_methods()

@@ -3,8 +3,6 @@
 Every name and text that a tenant writes contains its secret, so a leak shows anywhere.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

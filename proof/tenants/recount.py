@@ -1,7 +1,5 @@
 """Recounts quotas, leases, VLAN IDs and references from XML, with none of the server's code."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator
 from decimal import Decimal

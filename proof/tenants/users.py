@@ -1,11 +1,8 @@
 """A user draws arguments for any method. One with unknown parameters raises ``KeyError``."""
 
-from __future__ import annotations
-
 import random
 import re
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from oned.model.calls.registry import Parameter, Type
 from proof.tenants.census import METHODS, NOUNS
@@ -14,7 +11,7 @@ from proof.tenants.vocabulary import SYNONYMS, TEMPLATES, VALUES
 OPERATOR, PUBLIC = 0, -1
 """Owners besides the tenants' groups: oneadmin's spare objects, and those that all may use."""
 
-Owners: TypeAlias = dict[str, dict[int, int]]
+type Owners = dict[str, dict[int, int]]
 """The tenant of each object, by noun and ID."""
 
 _ABSENT = 999_999

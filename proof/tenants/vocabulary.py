@@ -5,8 +5,6 @@ larger one, and a noun such as ``{vn}`` the ID of such an object. The first text
 ``allocate`` must succeed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 PASSWORD = "password"

@@ -1,7 +1,5 @@
 """Two busy tenants, an idle one and oneadmin, on a simulated or a real zone."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import Counter

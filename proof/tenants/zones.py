@@ -1,15 +1,12 @@
 """Runs the workload on three simulated or real servers, with dummy hosts."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable
 from contextlib import AsyncExitStack
 from functools import cache, partial
 from pathlib import Path
-
-from typing_extensions import override
+from typing import override
 
 from lab.cloudlab.servers import Servers
 from lab.zonelab.zone import Zone

@@ -1,7 +1,5 @@
 """The scopes of faults, and the rules of availability, which the simulator and chaos share."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """A minute of real processes under every fault, and tests that the checks detect errors."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -1,7 +1,5 @@
 """The plan of `make chaos-cloud` leaves nothing out."""
 
-from __future__ import annotations
-
 import pytest
 
 from lab.cloudlab.servers import Fault

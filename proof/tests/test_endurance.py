@@ -1,7 +1,5 @@
 """The endurance run's verdict fails for a lost write, a leak and a growing cost, and only then."""
 
-from __future__ import annotations
-
 import pytest
 
 from proof.endurance import ledger, trends

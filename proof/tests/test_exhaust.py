@@ -1,7 +1,5 @@
 """The exhaustive search: it ends, its reductions lose nothing, and it finds what is wrong."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from copy import copy

@@ -1,7 +1,5 @@
 """Tests the checker against brute force, and against histories that are known to be wrong."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

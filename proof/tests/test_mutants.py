@@ -1,7 +1,5 @@
 """The mutants apply to the source as it is, run in place of it, and a few of them are found."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

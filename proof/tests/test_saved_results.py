@@ -1,7 +1,5 @@
 """``--write-table`` saves facts with their command, date, commit and machine."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

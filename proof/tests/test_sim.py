@@ -1,7 +1,5 @@
 """The simulator: a sample of seeds, their determinism, and reporting and shrinking of a failure."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The simulator with VMs: samples of its seeds and of the sweep, and what its hosts lose."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

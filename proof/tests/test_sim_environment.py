@@ -1,7 +1,5 @@
 """The simulator's disks, clocks, event loops and network."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import sqlite3

@@ -1,7 +1,5 @@
 """Short runs of the random users, and proof that their checks notice errors."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The records beside the disks, as three simulated servers and their hosts keep them."""
 
-from __future__ import annotations
-
 import multiprocessing
 from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor

@@ -1,7 +1,5 @@
 """Runs a real Prometheus, and queries it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Alerts fire when they should and rest when they should; nothing asks for what nobody exports."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

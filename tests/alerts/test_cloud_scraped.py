@@ -1,7 +1,5 @@
 """A real Prometheus scrapes the cloud's metrics of three servers, with the manual's job."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """A runbook's steps can be done on every platform whose users are sent to it."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

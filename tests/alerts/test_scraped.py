@@ -1,7 +1,5 @@
 """A real Prometheus scrapes a real zone: panels show something, and a killed server alarms."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

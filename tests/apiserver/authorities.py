@@ -1,7 +1,5 @@
 """Authorities that certify each other, and handshakes in memory."""
 
-from __future__ import annotations
-
 import ssl
 from datetime import UTC, datetime, timedelta
 

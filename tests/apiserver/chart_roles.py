@@ -1,7 +1,5 @@
 """The operator's account and roles as the chart renders them, and what was asked for under them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from lab.operatorlab.lab import Lab

@@ -2,8 +2,6 @@
 simulated servers (``benchmarks.scale``). No nodes and no containers.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Iterator

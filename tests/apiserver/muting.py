@@ -1,7 +1,5 @@
 """A way to the API server that can be muted: connections stay open, and nothing comes any more."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

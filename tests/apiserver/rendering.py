@@ -1,7 +1,5 @@
 """What Helm makes of the chart."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Every pod is admitted where the strictest standard is enforced; a weaker one is not."""
 
-from __future__ import annotations
-
 import copy
 from pathlib import Path
 from typing import Any

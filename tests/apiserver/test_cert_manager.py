@@ -2,8 +2,6 @@
 where cert-manager is not installed, that is said and nothing else happens.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import itertools

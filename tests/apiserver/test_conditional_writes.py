@@ -1,7 +1,5 @@
 """What a call that arrives late may do: the API server's word, which the operator relies on."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The operator's process on a real API server: ``spec.config``, and its own ports on IPv6."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import socket

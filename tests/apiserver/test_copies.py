@@ -1,7 +1,5 @@
 """The operator, with the chart's role, isolates a zone that a tool has copied elsewhere."""
 
-from __future__ import annotations
-
 import pytest
 
 from lab.operatorlab.lab import Lab

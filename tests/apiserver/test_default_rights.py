@@ -1,7 +1,5 @@
 """With the chart's default values, neither a OneZone nor the operator's token gives more rights."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

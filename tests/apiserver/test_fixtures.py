@@ -1,7 +1,5 @@
 """Fixtures with a real API server, the operator's process, and the objects of a real server."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A StatefulSet of 0.6 gets the new startup on a real API server, and its pods keep running."""
 
-from __future__ import annotations
-
 import pytest
 
 from lab.operatorlab.lab import ZONES, Lab

@@ -1,7 +1,5 @@
 """kstatus, Argo CD's script and the documented ``kubectl wait`` judge a zone of a real operator."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """``helm upgrade`` fails, naming the value to set, if a resource would no longer be managed."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A release's install.yaml installs on an empty cluster with a plain `kubectl apply`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

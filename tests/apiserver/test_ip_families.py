@@ -1,7 +1,5 @@
 """The leader's Service and its slices on real API servers, with one IP family and with two."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Two replicas of the operator: one is at work, the other takes over, and never are both."""
 
-from __future__ import annotations
-
 import signal
 import time
 import urllib.request

@@ -1,7 +1,5 @@
 """A lost node's server is replaced under the chart's roles, with Kubernetes' own finalizers."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Watches over connections that died without a word: what is written is heard of all the same."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """Under the chart's account, one namespace's trouble stays there, is reported, and heals."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

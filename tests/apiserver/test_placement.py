@@ -1,7 +1,5 @@
 """The real scheduler keeps a majority out of one domain, with the limits that the operator sets."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Iterator

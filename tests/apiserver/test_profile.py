@@ -1,7 +1,5 @@
 """spec.profile with a real API server's defaults and field managers."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

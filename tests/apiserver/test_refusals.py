@@ -1,7 +1,5 @@
 """Real quotas, policies and controllers refuse the operator, which has the chart's role."""
 
-from __future__ import annotations
-
 import base64
 import json
 import ssl

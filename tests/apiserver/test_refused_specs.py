@@ -1,7 +1,5 @@
 """What a OneZone may not say is refused by the API server, with a message that says why."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

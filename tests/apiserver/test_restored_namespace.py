@@ -1,7 +1,5 @@
 """Restored requests get their statuses back, and restored children follow the spec again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

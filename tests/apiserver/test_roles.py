@@ -2,8 +2,6 @@
 asked for that is not granted. Namespaced and cluster-wide.
 """
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The dry run by which a server learns whether it could write the leader's EndpointSlice."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

@@ -2,8 +2,6 @@
 drift, what somebody changes is put back, and bad peers are refused.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from typing import Any

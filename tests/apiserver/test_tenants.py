@@ -1,7 +1,5 @@
 """Two tenants of a real zone, with the chart installed and the operator under its account."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """What people write is seen at once, not at the next look at the zone."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from functools import partial

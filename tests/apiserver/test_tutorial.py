@@ -1,7 +1,5 @@
 """The release tutorial's commands for tenants, with dummy drivers instead of hypervisors."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 No pod runs here, so the test runs the Job's command itself, with the token of the Job's account.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import shutil

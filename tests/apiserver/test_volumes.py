@@ -2,8 +2,6 @@
 controller that takes pods up again which belong to nobody.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

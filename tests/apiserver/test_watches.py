@@ -1,7 +1,5 @@
 """At rest the operator costs the API server nothing, and what somebody changes it puts back."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterator

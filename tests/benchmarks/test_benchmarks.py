@@ -1,7 +1,5 @@
 """The benchmarks measure what they say; how fast anything is, is not tested."""
 
-from __future__ import annotations
-
 import dataclasses
 import shutil
 import xml.etree.ElementTree as ET

@@ -1,7 +1,5 @@
 """The benchmarks on machines measure what they say."""
 
-from __future__ import annotations
-
 import os
 import socket
 import time

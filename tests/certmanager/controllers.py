@@ -1,7 +1,5 @@
 """cert-manager for tests: its own controllers, built from a pinned module, as a local process."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Runs Helm on the operator's chart."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The chart renders what it should, refuses what it should, and is in step with the operator."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The chart as Flux and Argo CD render it: with a changed version, and without a cluster."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A release's install.yaml has the chart's objects, and nothing of Helm."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 No command gets a variable that names an endpoint or a CA.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Backup datastores on the lab's first host, for guests on the second."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path

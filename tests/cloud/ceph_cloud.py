@@ -1,7 +1,5 @@
 """A zone's datastores on the lab's Ceph."""
 
-from __future__ import annotations
-
 from lab.cloudlab.cloud import DATASTORES, IMAGE_READY, Cloud, settle
 from lab.hostlab.ceph import Ceph
 

@@ -1,7 +1,5 @@
 """A small cloud on full hosts, and what AppArmor denied there."""
 
-from __future__ import annotations
-
 import subprocess
 
 from lab.cloudlab.cloud import NAME

@@ -1,7 +1,5 @@
 """Real hypervisors for tests: see docs/development/host-lab.md."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import AbstractContextManager

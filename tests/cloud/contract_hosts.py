@@ -1,7 +1,5 @@
 """A simulated host and a real one, with the same means to disturb and observe them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

@@ -4,8 +4,6 @@ The guest is the tiny one. QEMU's monitor writes a marker to its disks, and read
 Starting a guest is what takes longest on a full host, so operations pass theirs on to the next.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import tempfile

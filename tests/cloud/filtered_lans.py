@@ -3,8 +3,6 @@
 All three are network namespaces. The host's filter is the agent's own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

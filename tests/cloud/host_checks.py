@@ -1,7 +1,5 @@
 """Runs ``onehost check``, and puts faults into real hosts."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

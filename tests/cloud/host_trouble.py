@@ -1,7 +1,5 @@
 """Trouble for a host, and VMs that meet it."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Iterator

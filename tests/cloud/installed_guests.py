@@ -1,7 +1,5 @@
 """A UEFI guest whose boot loader is only in EFI/debian, and that counts on two disks in turn."""
 
-from __future__ import annotations
-
 from lab.cloudlab.cloud import Cloud, settle, vm_template
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers

@@ -1,7 +1,5 @@
 """Full hosts for guests on LVM, and what must hold on their shared disk."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

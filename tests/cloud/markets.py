@@ -1,7 +1,5 @@
 """Marketplaces on the lab's hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from xml.etree import ElementTree as ET

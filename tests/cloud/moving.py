@@ -1,7 +1,5 @@
 """Types the steps of docs/how-to/move-from-opennebula.md, and watches guests meanwhile."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

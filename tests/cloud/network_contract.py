@@ -1,7 +1,5 @@
 """What every network driver must do, on simulated, real and full hosts."""
 
-from __future__ import annotations
-
 import json
 from itertools import count
 from typing import Any

@@ -3,8 +3,6 @@
 Nothing here comes from our own generators. The last host of the lab is the front-end.
 """
 
-from __future__ import annotations
-
 import shlex
 from base64 import b64encode
 from pathlib import Path

@@ -3,8 +3,6 @@
 Nothing here comes from our own generators. The first host is also the front-end.
 """
 
-from __future__ import annotations
-
 from lab.hostlab import guests
 from lab.hostlab.lab import Lab
 from lab.hostlab.lvm import San

@@ -1,7 +1,5 @@
 """Restores a copy of a zone, and asks whom the hosts obey."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Starts a guest that answers on its consoles."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A guest on any storage backend, and the orders that it is refused."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from lxml import etree

@@ -1,7 +1,5 @@
 """A tenant's guests, and what they can reach."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """`make acceptance` on the lab's hosts, as a user runs it. Use -s to see its output."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """VMs of OpenNebula in each state keep their disks, snapshots and memory."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from xml.etree import ElementTree as ET
 

@@ -4,8 +4,6 @@ test_nfs.py runs every operation under the same profiles.
 The zone is an import, so that it also has a guest to adopt.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from types import SimpleNamespace

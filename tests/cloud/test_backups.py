@@ -1,7 +1,5 @@
 """Real guests are backed up with rsync and restic, and restored, while leaders die."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

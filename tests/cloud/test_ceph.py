@@ -1,7 +1,5 @@
 """A real guest on a real Ceph cluster with cephx, while leaders are killed."""
 
-from __future__ import annotations
-
 import shlex
 from subprocess import PIPE, Popen
 

@@ -1,7 +1,5 @@
 """Backups of a guest with an RBD disk and a file, on a real Ceph."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """What Ceph's blocklist does and does not prevent, on a real cluster."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import AsyncIterator, Iterator

@@ -1,7 +1,5 @@
 """A VM that was changed while it ran keeps those changes, however it moves afterwards."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from xml.etree import ElementTree as ET

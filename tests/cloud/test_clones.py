@@ -1,7 +1,5 @@
 """The copy of a running, installed UEFI guest boots, and its disks are of one instant."""
 
-from __future__ import annotations
-
 import pytest
 
 from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template

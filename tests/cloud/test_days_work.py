@@ -1,7 +1,5 @@
 """Three hosts fail in turn, as in docs/how-to/survive-host-failures.md. Run it with -s."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

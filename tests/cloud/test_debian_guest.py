@@ -1,7 +1,5 @@
 """A guest with Debian's own boot process and cloud-init: python -m lab.hostlab prepare-debian."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

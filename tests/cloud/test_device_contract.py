@@ -1,7 +1,5 @@
 """The host's actions on devices, in a q35 domain without fixed addresses, as 0.2 starts them."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Three real servers and two real hypervisors, while leaders, guests and hosts fail."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """A real host gets its rules and keeps them. The commands are the real ones, too."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

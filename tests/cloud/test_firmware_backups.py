@@ -1,7 +1,5 @@
 """An installed UEFI guest gets its variables and its TPM back from a backup."""
 
-from __future__ import annotations
-
 import hmac
 import json
 from base64 import b64decode, b64encode

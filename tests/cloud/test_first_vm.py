@@ -1,7 +1,5 @@
 """What a newcomer types: the tutorial as it stands, and `make cloud`."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

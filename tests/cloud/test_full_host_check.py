@@ -1,7 +1,5 @@
 """``onehost check`` on what only full hosts have: KVM, AppArmor, a clock, NFS and LVM."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

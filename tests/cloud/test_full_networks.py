@@ -1,7 +1,5 @@
 """802.1Q, security groups and Open vSwitch's own datapath, on hosts with Debian's kernel."""
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import re

@@ -1,7 +1,5 @@
 """Until a zone is activated, it leaves no trace on anything that OpenNebula has."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

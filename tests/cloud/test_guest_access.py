@@ -1,7 +1,5 @@
 """Consoles, ports, commands and scheduled actions of one Linux guest, while leaders die."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """A Linux guest sees disks and NICs come and go, while leaders die."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The samples of a real guest come from libvirt, and continue after the leader is killed."""
 
-from __future__ import annotations
-
 import pytest
 from lxml import etree
 

@@ -1,7 +1,5 @@
 """``onehost check`` on three real hosts, with networks, a shared datastore and fence devices."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

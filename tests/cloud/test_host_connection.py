@@ -1,7 +1,5 @@
 """No network cuts its host off: the agent's steps on real links, in new network namespaces."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from contextlib import ExitStack

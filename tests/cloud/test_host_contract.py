@@ -1,7 +1,5 @@
 """What a leader may expect of a host. Each check runs on the simulator's host and on a real one."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import closing

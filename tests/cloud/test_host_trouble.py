@@ -1,7 +1,5 @@
 """A real zone and real hosts with a full disk, a hanging mount, a busy port and slow downloads."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

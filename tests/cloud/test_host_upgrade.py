@@ -1,7 +1,5 @@
 """Guests move between a host with Debian 12 and one with 13, as while hosts are upgraded."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

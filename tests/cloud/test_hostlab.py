@@ -1,7 +1,5 @@
 """The lab itself: other tests rely on its records."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -1,7 +1,5 @@
 """What an imported zone would do by itself waits for its activation. The drivers are dummies."""
 
-from __future__ import annotations
-
 import os
 import select
 import socket

@@ -1,7 +1,5 @@
 """All servers are lost after a host was added, and every VM and backup comes back as it was."""
 
-from __future__ import annotations
-
 import math
 import os
 import subprocess

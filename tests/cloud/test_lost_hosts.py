@@ -1,7 +1,5 @@
 """One server loses hosts that the others reach. Run it with -s to see the times."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """What only LVM must get right: no earlier data, one holder, and images. On full hosts."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import closing
 

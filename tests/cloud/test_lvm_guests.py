@@ -1,7 +1,5 @@
 """Real guests on the datastores of docs/how-to/lvm.md, on hosts whose AppArmor enforces."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

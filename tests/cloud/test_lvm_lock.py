@@ -1,7 +1,5 @@
 """Two full hosts create volumes in one group at once, for a zone of real servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

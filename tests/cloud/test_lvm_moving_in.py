@@ -1,7 +1,5 @@
 """VMs that OpenNebula left on LVM are adopted without a restart, and then used."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from types import SimpleNamespace

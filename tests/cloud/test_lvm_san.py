@@ -3,8 +3,6 @@
 The first host has Debian 12, and the second Debian 13, so guests move only in that direction.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Images go to a real web server and S3 server while leaders die, and guests boot from them."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import random

@@ -1,7 +1,5 @@
 """Migrations between two real hypervisors, while the leader, a host or their link fails."""
 
-from __future__ import annotations
-
 import math
 import os
 import subprocess

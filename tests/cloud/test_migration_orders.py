@@ -1,7 +1,5 @@
 """The orders of a live migration on real hosts, without a zone."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator, Iterator

@@ -1,7 +1,5 @@
 """A solo server's state directory is copied. Real hosts tell whether that was only a move."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

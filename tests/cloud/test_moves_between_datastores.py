@@ -1,7 +1,5 @@
 """A writing guest moves between local and shared storage, and loses no write and no snapshot."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

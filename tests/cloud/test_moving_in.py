@@ -1,7 +1,5 @@
 """Linux guests that OpenNebula started on local and shared datastores serve while they move in."""
 
-from __future__ import annotations
-
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Guests that OpenNebula started on Ceph are adopted, and then used."""
 
-from __future__ import annotations
-
 import pytest
 
 from lab.cloudlab import writers

@@ -1,7 +1,5 @@
 """VMs that are older than their OpenNebula, or than their datastores' drivers, keep their data."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -4,8 +4,6 @@ The firmware counts its boots in the variable MTC, whose first value depends on 
 templates do not mention UEFI, as if it came from a cluster's default.
 """
 
-from __future__ import annotations
-
 import gzip
 import re
 from base64 import b64decode

@@ -1,7 +1,5 @@
 """What every network backend does on a simulated host, and on a real one with its sudo rules."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import closing
 

@@ -3,8 +3,6 @@
 The zone is an import, so that it also has a guest to adopt. The last two tests each kill a host.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

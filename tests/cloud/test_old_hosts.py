@@ -4,8 +4,6 @@ Tests in other files run on them too, by ``also_on_old_hosts``: those that meet 
 these programs in the least time.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template

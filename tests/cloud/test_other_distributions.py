@@ -1,7 +1,5 @@
 """What sets RHEL and Ubuntu apart, on Debian hosts whose agents run on Python 3.9."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What rules do to real packets, between network namespaces that stand for a host and guests."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterator

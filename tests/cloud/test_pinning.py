@@ -1,7 +1,5 @@
 """A real guest runs on the CPU that was booked for it. No device of a real host is passed on."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A plan moves a real guest while the leader is killed. The commands are the real ones, too."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

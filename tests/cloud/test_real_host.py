@@ -1,7 +1,5 @@
 """What only a real host can show of the agent: killed processes, bridges, SSH, a full disk."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import closing
 

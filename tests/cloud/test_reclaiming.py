@@ -1,7 +1,5 @@
 """``onezone reclaim`` with real servers and guests, whose security group the backup lacks."""
 
-from __future__ import annotations
-
 import math
 import os
 import socket

@@ -1,7 +1,5 @@
 """A Linux guest sees its size and its context change, while leaders die."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A remote hook's script is copied from the leader, and runs on the event's host."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 
 import pytest

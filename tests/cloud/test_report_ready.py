@@ -1,7 +1,5 @@
 """A real guest reads its token from the context CD, and reports to OneGate after a failover."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 
 import pytest

@@ -1,7 +1,5 @@
 """A restored zone leaves alone what its hosts have done since: real servers and real guests."""
 
-from __future__ import annotations
-
 import math
 import sqlite3
 from collections.abc import Iterator

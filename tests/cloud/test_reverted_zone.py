@@ -1,7 +1,5 @@
 """All servers go back to snapshots of their disks, and only real hosts can tell them."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

@@ -1,7 +1,5 @@
 """A router's NIC comes and goes in a real guest while leaders die. The commands are real, too."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """A zone runs and suspends a real guest on a thin clone, with a persistent disk in place."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

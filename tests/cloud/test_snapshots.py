@@ -1,7 +1,5 @@
 """Guests see their disks grow and go back in time, while leaders die."""
 
-from __future__ import annotations
-
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path

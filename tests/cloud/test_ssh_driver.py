@@ -1,7 +1,5 @@
 """The SSH driver and the agent's process, with a real sshd."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -4,8 +4,6 @@ The backends are discovered, and their declared capabilities select the tests. `
 must have hosts for each.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing, closing
 from posixpath import dirname

@@ -1,7 +1,5 @@
 """``onezone activate --check`` gives real rule sets and domains to the oldest supported hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """What only the filter of Open vSwitch has to do. ``test_packet_filter`` has the rest."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 

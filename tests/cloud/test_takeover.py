@@ -1,7 +1,5 @@
 """A standby takes over real hosts and a running guest, and hands them back."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

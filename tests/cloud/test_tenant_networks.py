@@ -1,7 +1,5 @@
 """Real guests of two tenants on two hosts. The test reaches each by a NIC on the lab's LAN."""
 
-from __future__ import annotations
-
 import pytest
 
 from lab.cloudlab.cloud import Cloud, settle

@@ -1,7 +1,5 @@
 """All servers are lost, and a sealed backup and its key bring every guest under control again."""
 
-from __future__ import annotations
-
 import json
 import math
 import shutil

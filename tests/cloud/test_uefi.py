@@ -1,7 +1,5 @@
 """A guest with Secure Boot and a TPM keeps its UEFI variables and TPM state wherever it goes."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Guests leave their hosts and return on others, while leaders die."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Guests stay away from the lab's second host if they need AES, which its CPU lacks."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Files go from a client to the storage host while servers die, and a guest boots from them."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json
@@ -17,10 +15,10 @@ from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
+from oned.base.errors import OnedError
 from oned.cli.client import Client
 from oned.cli.programs.oneimage.commands import oneimage
 from oned.cli.toolkit.status_line import StatusLine
-from oned.errors import OnedError
 from oned.model.vm_states import State
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]

@@ -15,8 +15,6 @@ r"""Reads the scripts in scripts/, which together run every command and option.
 A group ``(?P<NAME>…)`` in REGEX sets a variable. ``< FILE`` at a command's end is its input.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Executes the lines of a script, in a zone of one server that it starts."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Chromium, and the demo zone of a freshly built wheel."""
 
-from __future__ import annotations
-
 import os
 import zipfile
 from pathlib import Path

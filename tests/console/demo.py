@@ -1,7 +1,5 @@
 """The zone of ``oned demo``: three real servers behind one address, with simulated hosts."""
 
-from __future__ import annotations
-
 import re
 import signal
 import subprocess

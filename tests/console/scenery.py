@@ -1,7 +1,5 @@
 """Fills the demo zone with what a small company has, so that every page has something to show."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 

@@ -5,8 +5,6 @@ The pages come from the console's routes, and the dialogs from its forms, so non
 With ONEZONE_SCREENSHOTS=DIRECTORY, these tests leave a picture of each.
 """
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

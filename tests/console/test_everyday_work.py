@@ -1,7 +1,5 @@
 """Sorting, acting on several VMs, importing an app and adding a host, in Chromium."""
 
-from __future__ import annotations
-
 import time
 import xml.etree.ElementTree as ET
 from signal import SIGKILL

@@ -1,7 +1,5 @@
 """An open page while leaders die, the quorum is lost, and answers go missing."""
 
-from __future__ import annotations
-
 import time
 from signal import SIGCONT, SIGKILL, SIGSTOP
 

@@ -1,7 +1,5 @@
 """The Zone page lists the zones of a federation, and leads to their consoles."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """The Zone page while a server is impaired, kept as the leader, released and repaired."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from threading import Thread

@@ -1,7 +1,5 @@
 """High availability is set up in the console, and guests return after their host is killed."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """A tenant installs a system from an ISO at a real guest's screen, rescues it and clones it."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """Chromium signs on through a real Keycloak, set up by the commands and settings of the manual."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """An administrator reads the manual, and follows its links."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """A tenant backs up VMs every night, and sees which have no recent backup."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """Dialogs that stay open while the object changes; a network from a prefix; Share."""
 
-from __future__ import annotations
-
 import pytest
 from lxml import etree
 from playwright.sync_api import expect

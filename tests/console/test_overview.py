@@ -1,7 +1,5 @@
 """The first page, the search for who did what, Flush's forecast, and Back in a dialog."""
 
-from __future__ import annotations
-
 from datetime import date, timedelta
 
 import pytest

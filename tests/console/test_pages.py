@@ -1,7 +1,5 @@
 """Every page and action in Chromium, served from the wheel; tenants; names that look like HTML."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """A VM is created in the console, boots on a real host, and is typed into through noVNC."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """A bad answer marks its own field, also when the leader or the master zone refuses it."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import time

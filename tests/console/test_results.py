@@ -1,7 +1,5 @@
 """A tenant sees another user's key in a form, removes it from the VM, and attaches a closed NIC."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

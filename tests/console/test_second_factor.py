@@ -1,7 +1,5 @@
 """Chromium logs in with a second factor on three servers, while leaders die."""
 
-from __future__ import annotations
-
 from signal import SIGKILL
 
 import pytest

@@ -1,7 +1,5 @@
 """Setting up a new zone, moving a user and transferring ownership, in Chromium."""
 
-from __future__ import annotations
-
 import os
 from signal import SIGKILL
 

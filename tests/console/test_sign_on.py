@@ -1,7 +1,5 @@
 """Chromium logs in through a real provider, while leaders die and the provider hangs."""
 
-from __future__ import annotations
-
 import os
 import re
 from signal import SIGCONT, SIGKILL, SIGSTOP

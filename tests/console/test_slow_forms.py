@@ -1,7 +1,5 @@
 """A form has one request in flight, and outlasts a slow server, a frozen one and an upload."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

@@ -1,7 +1,5 @@
 """An administrator logs in and opens every page in the console's routes. CI runs this."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A submit's notice and Activity follow its task to the end, across a reload and a failover."""
 
-from __future__ import annotations
-
 from signal import SIGKILL
 
 import pytest

@@ -1,7 +1,5 @@
 """A new tenant's day in the browser, during which the leader is killed."""
 
-from __future__ import annotations
-
 import re
 from signal import SIGKILL
 

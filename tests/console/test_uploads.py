@@ -1,7 +1,5 @@
 """A file goes from Chromium to a real storage host: through any server, and despite failures."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 import subprocess

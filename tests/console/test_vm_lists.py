@@ -1,7 +1,5 @@
 """An administrator migrates the busiest VMs, and a tenant finds a VM and shares it."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A VM's pages and dialogs in a browser. Each result is checked through the API."""
 
-from __future__ import annotations
-
 import pytest
 from lxml import etree
 from playwright.sync_api import expect

@@ -1,7 +1,5 @@
 """Tenants clone a VM, hand it to a colleague as a template, and create one that allows only SSH."""
 
-from __future__ import annotations
-
 from signal import SIGKILL
 
 import pytest

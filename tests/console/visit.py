@@ -1,7 +1,5 @@
 """Drives the console as a user does, and checks what every page must fulfil."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

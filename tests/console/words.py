@@ -1,7 +1,5 @@
 """Finds API words, bare IDs and negative numbers in what a page shows."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Counts what common operations cost, and fails if one exceeds its budget by more than 3 %."""
 
-from __future__ import annotations
-
 import argparse
 import gc
 import os

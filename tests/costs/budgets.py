@@ -1,9 +1,6 @@
 """The costs that were counted, and the committed budgets that they must keep."""
 
-from __future__ import annotations
-
 import json
-import sys
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -12,7 +9,7 @@ from types import CodeType
 
 FILE = Path(__file__).with_name("budgets.json")
 TOLERANCE = 0.03
-CALLS = f"calls in Python {sys.version_info.major}.{sys.version_info.minor}"
+CALLS = "calls"
 
 Figures = dict[str, dict[str, float]]
 """Amounts by operation and unit."""
@@ -53,10 +50,8 @@ def read() -> Figures:
 
 
 def write(counted: Figures) -> None:
-    """Make these figures the budgets. Those for other versions of Python stay."""
-    former = read()
-    budgets = {name: former.get(name, {}) | amounts for name, amounts in counted.items()}
-    FILE.write_text(json.dumps(budgets, indent=2, sort_keys=True) + "\n")
+    """Make these figures the budgets."""
+    FILE.write_text(json.dumps(counted, indent=2, sort_keys=True) + "\n")
 
 
 def excesses(counted: Figures, budgets: Figures) -> list[str]:

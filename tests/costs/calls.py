@@ -1,7 +1,5 @@
 """Counts Python calls. As for a profiler, each resumption of a generator or coroutine is one."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Counts what the operator does for an idle zone, in the model of a cluster behind its cache."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from pathlib import Path

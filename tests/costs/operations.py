@@ -1,7 +1,5 @@
 """Counts what a zone's leader does for a write, a read, a VM's start and an idle host's minute."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections import Counter
@@ -60,7 +58,7 @@ async def _write(clients: list[Client], mark: str, calls: int) -> None:
         for serial in range(calls):
             await client.call("document.update", oid, f'PAYLOAD="{mark}{serial}{PAYLOAD}"', 0)
 
-    await asyncio.gather(*map(update, range(len(clients)), clients))
+    await asyncio.gather(*map(update, range(len(clients)), clients, strict=False))
     await asyncio.sleep(1)
 
 
@@ -69,7 +67,7 @@ async def _read(clients: list[Client], calls: int) -> None:
         for _ in range(calls):
             await client.call("document.info", oid, False)
 
-    await asyncio.gather(*map(info, range(len(clients)), clients))
+    await asyncio.gather(*map(info, range(len(clients)), clients, strict=False))
 
 
 async def _start(zone: Zone, clients: list[Client], count: int) -> None:

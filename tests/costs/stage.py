@@ -4,8 +4,6 @@ Their sockets and files are real. ``take_over`` replaces the clocks and threads 
 process, so it is for a process that does nothing else.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os
@@ -15,11 +13,7 @@ import threading
 import time
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Executor
-from typing import Any, TypeVar
-
-from typing_extensions import override
-
-T = TypeVar("T")
+from typing import Any, override
 
 THREAD_SECONDS = 0.0005
 """How long work in another thread takes: about one sync of a good disk."""
@@ -45,7 +39,7 @@ class Loop(asyncio.SelectorEventLoop):
         super().__init__(self.selector)
 
     @override
-    def run_in_executor(  # type: ignore[override]
+    def run_in_executor[T](  # type: ignore[override]
         self, executor: Executor | None, func: Callable[..., T], *args: Any
     ) -> asyncio.Future[T]:
         done: asyncio.Future[T] = self.create_future()
@@ -98,7 +92,7 @@ class Stage:
         self._loops.append(loop := Loop())
         return loop
 
-    def complete(self, loop: Loop, work: Coroutine[Any, Any, T], seconds: float = 300) -> T:
+    def complete[T](self, loop: Loop, work: Coroutine[Any, Any, T], seconds: float = 300) -> T:
         """Run all loops until ``work`` has ended on ``loop``, or raise ``TimeoutError``."""
         task, end = loop.create_task(work), self.now + seconds
         while not task.done():

@@ -22,11 +22,6 @@ def test_no_operation_exceeds_its_budget():
     assert {line.partition(":")[0] for line in done.stdout.splitlines()} == budgets.read().keys()
 
 
-def test_each_operation_has_a_budget_for_each_supported_python():
-    for units in budgets.read().values():
-        assert units.keys() >= {f"calls in Python 3.{minor}" for minor in range(11, 15)}
-
-
 @pytest.mark.parametrize(
     ("amount", "budget", "is_excess"),
     [(103, 100, False), (103.1, 100, True), (50, 100, False), (0, 0, False), (0.01, 0, True)],

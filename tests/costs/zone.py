@@ -1,7 +1,5 @@
 """Three servers as ``oned serve`` assembles them, their SSH hosts and a client, on one stage."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re
@@ -10,7 +8,7 @@ import xmlrpc.client
 from collections.abc import Callable, Coroutine
 from contextlib import closing
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import asyncssh
 
@@ -26,8 +24,6 @@ from oned.server.probes.files import Background
 from oned.storage import export
 from oned.telemetry import logs
 from tests.costs.stage import Loop, Stage
-
-T = TypeVar("T")
 
 ELECTION_TIMEOUT_MS = 10_000
 """Long, so that heartbeats take little of the run's time."""
@@ -81,7 +77,7 @@ class Zone:
             self._start(server, stage.add_loop())
             self.run(self._add_server(server))
 
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Run the zone until a client's ``work`` has ended."""
         return self.stage.complete(self._outside, work)
 
@@ -149,7 +145,7 @@ class Zone:
                 connection.set_trace_callback(count)
             return connection
 
-        async def probe(_self: object, work: Callable[[], T]) -> T:
+        async def probe[T](_self: object, work: Callable[[], T]) -> T:
             return work()
 
         async def snapshot(_module: str, database: str, path: str) -> export.Export:

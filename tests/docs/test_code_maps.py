@@ -1,7 +1,5 @@
 """The pages that lead into the code stay true: the table of features, and the recipes."""
 
-from __future__ import annotations
-
 import os
 import re
 from functools import cache
@@ -17,7 +15,7 @@ SPAN = re.compile(r"`([^`\n]+)`")
 PATH = re.compile(r"[\w./-]*(/[\w-]*|\.(py|js|txt|toml|yaml))")
 NAME = re.compile(r"[A-Za-z_][\w.]*")
 NAME_IN_FILE = re.compile(r"`(\w+)` (?:\(|in )`([\w/]+\.py)`")
-DEFINITION = re.compile(r"\n *(?:(?:async |export )*(?:def|class|function) )?(\w+)(?:[(:]| =)")
+DEFINITION = re.compile(r"\n *(?:(?:async |export )*(?:def|class|function) )?(\w+)(?:[(:[]| =)")
 FOREIGN_NAMES = {"CamelCase", "NamedTuple", "ONEZONE_REWRITE", "TypedDict"}
 """What the recipes write as code, although the project's Python source does not define it."""
 

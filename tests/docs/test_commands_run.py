@@ -1,7 +1,5 @@
 """Commands in pages are typed into a shell beside a zone of real servers, where marked so."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Run the commands of the pages that build on ``oned demo``."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

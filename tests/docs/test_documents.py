@@ -1,7 +1,5 @@
 """Documents do not rot: every command exists with its options. `make site` checks the links."""
 
-from __future__ import annotations
-
 import importlib.util
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The guides stay short, and so does what somebody must read to reach production."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

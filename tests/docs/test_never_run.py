@@ -1,7 +1,5 @@
 """The commands that close the ten gaps exist, and insist on the environments that they name."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from oned import constants
+from oned.base import constants
 from onezone_operator import naming
 
 PAGE = (Path(__file__).parents[2] / "docs/explanation/security.md").read_text()

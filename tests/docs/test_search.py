@@ -1,7 +1,5 @@
 """In a browser, the first hit of the manual's search is the page that answers the question."""
 
-from __future__ import annotations
-
 import functools
 import http.server
 import threading

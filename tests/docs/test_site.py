@@ -1,7 +1,5 @@
 """`make site` builds a small manual with the real generator, and refuses a broken one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import lxml.html

@@ -1,7 +1,5 @@
 """Each term is defined once: in bold in the glossary, or as *term* in a module's docstring."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The runner of tutorials executes only commands, and notices output that differs from the page."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -4,8 +4,6 @@ A ``text`` block directly after an ``sh`` block shows some lines of that block's
 order, spacing, numbers and ages may differ, except for counts such as 3/3. "…" stands for any text.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ Tests ask several times a second, and a program that knows all of Kubernetes tak
 than the API server to answer.
 """
 
-from __future__ import annotations
-
 import atexit
 import functools
 import http.client

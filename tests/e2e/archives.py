@@ -1,7 +1,5 @@
 """Writes to a zone, and waits until its archive has the writes."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 from typing import Any

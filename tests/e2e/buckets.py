@@ -1,7 +1,5 @@
 """A real S3 server beside the cluster: on this machine, at an address that pods reach."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import json

@@ -5,8 +5,6 @@ Times are the machine's clock, which nodes that are containers share: a moment t
 be compared with a moment here.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import http.client
 import itertools
@@ -58,7 +56,7 @@ class Connection:
             text = response.read()
             if response.will_close:
                 self.close()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self.close()
             raise
         if response.status != http.HTTPStatus.OK:

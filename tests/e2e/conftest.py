@@ -6,8 +6,6 @@ that breaks nodes, stops the operator or measures short times is marked ``alone`
 test leaves behind is written to ``tests/e2e/logs/<test>/``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Runs commands in federated zones, and waits for what they share."""
 
-from __future__ import annotations
-
 import contextlib
 
 from tests.e2e import kube, onezones, timeouts

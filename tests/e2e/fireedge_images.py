@@ -1,7 +1,5 @@
 """Builds images with examples/fireedge/Containerfile, from a FireEdge that was built elsewhere."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Sends the requests of Sunstone's pages to an Ingress: REST calls, and socket.io by polling."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

@@ -1,7 +1,5 @@
 """A zone behind an address of MetalLB, and what a neighbour on the nodes' network hears of it."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import socket

@@ -3,8 +3,6 @@
 Each is set up with its manifest in examples/gitops, which declares "operator" and "zones".
 """
 
-from __future__ import annotations
-
 import abc
 import contextlib
 import json

@@ -2,8 +2,6 @@
 certificates.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import http.client
@@ -66,7 +64,7 @@ class Client:
         """Whether a call is answered now: somebody leads, and shows a name that the URL has."""
         try:
             self.call("one.system.version")
-        except (OSError, http.client.HTTPException, xmlrpc.client.Error, Refused):
+        except OSError, http.client.HTTPException, xmlrpc.client.Error, Refused:
             return False
         return True
 

@@ -1,7 +1,5 @@
 """Hypervisors for a zone on the cluster."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """kubectl, docker and waiting: how the tests touch the cluster. No knowledge of OneZones here."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
@@ -10,7 +8,7 @@ import time
 import uuid
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.e2e import apis, timeouts
 
@@ -20,8 +18,6 @@ OPERATOR_DEPLOYMENT = "deployment/onezone-operator"
 POLL_SECONDS = 0.25
 OURS = "onezone.dev/e2e=true"
 """Label of the namespaces that tests make."""
-
-T = TypeVar("T")
 
 
 class CommandFailed(AssertionError):
@@ -97,7 +93,7 @@ def refused(manifest: dict[str, Any]) -> str:
     raise AssertionError(f"accepted: {accepted}")
 
 
-def wait_until(what: str, question: Callable[[], T], seconds: float) -> T:
+def wait_until[T](what: str, question: Callable[[], T], seconds: float) -> T:
     """Ask until the answer is true, and return it. Commands that fail meanwhile count as no.
 
     An answer may take long, and is of the moment in which it was asked for: the last time is after

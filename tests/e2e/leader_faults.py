@@ -1,7 +1,5 @@
 """Faults of a leader on kind, and conditions of the cluster that can delay the failover."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

@@ -1,7 +1,5 @@
 """Volumes that every worker can mount, as with network storage: folders of this machine."""
 
-from __future__ import annotations
-
 import shutil
 import uuid
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Backups under test: where they go, and what became of them."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A zone under test: what its OneZone says, what its servers say, and what each of them holds."""
 
-from __future__ import annotations
-
 import base64
 import copy
 import dataclasses

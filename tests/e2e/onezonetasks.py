@@ -1,7 +1,5 @@
 """Tasks under test, and what became of them."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What `kubectl onezone` says of a zone of three servers, on a real API server."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

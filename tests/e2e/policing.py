@@ -1,7 +1,5 @@
 """Nodes that enforce NetworkPolicies, and pods that try what they may."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import socket

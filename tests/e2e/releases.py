@@ -1,7 +1,5 @@
 """Images with the daemon or the operator of an earlier commit."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

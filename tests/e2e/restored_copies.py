@@ -1,7 +1,5 @@
 """Waits for what a restored zone reports."""
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones, timeouts
 
 

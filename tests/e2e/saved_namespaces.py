@@ -1,7 +1,5 @@
 """Saves and restores a namespace as Velero does: objects lose their UID, owners and status."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Iterator

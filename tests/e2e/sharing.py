@@ -3,8 +3,6 @@
 Locks of files, so that nothing is left locked by a process that died.
 """
 
-from __future__ import annotations
-
 import fcntl
 import itertools
 import json

@@ -78,7 +78,7 @@ class FireEdge(Program):
         try:
             with urllib.request.urlopen(self.settings["oneflow_server"], timeout=3) as answer:
                 flow = json.load(answer)
-        except (OSError, KeyError):
+        except OSError, KeyError:
             flow = None
         return super().report() | {"oneflow": flow}
 

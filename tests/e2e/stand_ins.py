@@ -1,7 +1,5 @@
 """Images that stand in for FireEdge and OneFlow: the servers' image with pyzmq and one script."""
 
-from __future__ import annotations
-
 import functools
 import shutil
 import tempfile

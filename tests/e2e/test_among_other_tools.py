@@ -1,7 +1,5 @@
 """A zone on four workers with movable volumes, among drains, a quota, and restored namespaces."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

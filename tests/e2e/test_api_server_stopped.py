@@ -2,8 +2,6 @@
 after the API is back, and a metric tells meanwhile for how long nobody has confirmed it.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re

@@ -1,7 +1,5 @@
 """Three servers archive their log on one PVC, from which a new zone and a task restore."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

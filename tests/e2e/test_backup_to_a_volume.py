@@ -2,8 +2,6 @@
 with it.
 """
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.onezonebackups import CLAIM, STORAGE, backup, manifest, wait_until_taken
 from tests.e2e.writer import Writer

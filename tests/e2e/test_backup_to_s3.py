@@ -2,8 +2,6 @@
 are in a Secret, and nowhere else.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from typing import Any

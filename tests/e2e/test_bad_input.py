@@ -3,8 +3,6 @@
 What is refused, and with which words: tests/apiserver/test_refused_specs.py.
 """
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones
 
 

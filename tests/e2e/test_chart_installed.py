@@ -1,7 +1,5 @@
 """The chart as it is installed: `helm test` passes, and the operator lacks no right."""
 
-from __future__ import annotations
-
 import re
 
 from tests.e2e import kube, onezones, timeouts

@@ -5,8 +5,6 @@ One is a pod that calls the Service's ClusterIP, the other this machine, which c
 address of the same Service.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

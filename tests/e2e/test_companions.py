@@ -1,7 +1,5 @@
 """spec.fireEdge and spec.oneFlow, with stand-ins, behind TLS and NetworkPolicies."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``spec.config`` reaches the servers; an invalid one does not, even when a pod is lost."""
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones, timeouts
 
 pytestmark = timeouts.limit(600)

@@ -1,7 +1,5 @@
 """The console is served from the image, and `kubectl onezone console` outlives a server."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import urllib.request

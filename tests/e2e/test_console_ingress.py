@@ -1,7 +1,5 @@
 """The console in a real browser, behind Traefik as the Ingress controller."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Deleting a OneZone ends, and leaves what the policy keeps, no more and no less."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e import kube, onezones, timeouts

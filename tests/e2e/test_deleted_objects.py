@@ -1,7 +1,5 @@
 """Whatever is deleted, a zone returns with its data and keys, or stalls with advice that works."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Commands that pages show for a zone on Kubernetes are typed, as they stand."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

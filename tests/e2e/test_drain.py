@@ -1,7 +1,5 @@
 """Draining the leader's node costs no call and hardly any time: the leader hands over first."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Every example is accepted as documentation shows it."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e import kube

@@ -4,8 +4,6 @@ A client outside the cluster tries a write on a new connection every 50 ms. Each
 when the route changed and when MetalLB announced the address, which shows who caused a delay.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import time

@@ -1,7 +1,5 @@
 """Two OneZones federate behind their NetworkPolicies, and stay federated across a failover."""
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.federated import run, wait_until_role, wait_until_shared
 

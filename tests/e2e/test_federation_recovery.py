@@ -1,7 +1,5 @@
 """Behind NetworkPolicies, a master is restored, its slave returns, and its standby replaces it."""
 
-from __future__ import annotations
-
 import json
 import secrets
 

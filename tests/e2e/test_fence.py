@@ -1,7 +1,5 @@
 """A fenced leader takes no part while its pod stays, and takes part again when it may."""
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.writer import Writer
 

@@ -4,8 +4,6 @@
 be built. It must be later than 7.4.0, which runs ``onevm save`` without the user's credentials.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

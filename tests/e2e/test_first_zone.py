@@ -3,8 +3,6 @@
 The fixtures replace `make up` and `make down`. test_leader_pod_killed.py covers step 4.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -2,8 +2,6 @@
 is deleted.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from lab.operatorlab.fixtures import build_specs

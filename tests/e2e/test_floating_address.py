@@ -1,7 +1,5 @@
 """The floating address moves with the leader, and the nodes' network is told so."""
 
-from __future__ import annotations
-
 from tests.e2e import floating, kube, onezones, timeouts
 
 pytestmark = timeouts.limit(420)

@@ -1,7 +1,5 @@
 """A zone of a former release is upgraded, downgraded and upgraded again while a client writes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pyone

@@ -3,8 +3,6 @@
 The tests of one tool are the steps of one story, and need their order.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shutil

@@ -2,8 +2,6 @@
 along.
 """
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.watches import SizeWatch
 from tests.e2e.writer import Writer

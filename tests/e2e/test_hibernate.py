@@ -1,7 +1,5 @@
 """A zone sleeps with its volumes kept and is not called ill, and wakes with every write."""
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.writer import Writer
 

@@ -1,7 +1,5 @@
 """Hooks run scripts from a ConfigMap, and events reach the zone's Service, across a failover."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 
 from tests.e2e import kube, onezones, policing, stand_ins, timeouts

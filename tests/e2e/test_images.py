@@ -1,7 +1,5 @@
 """The images' programs start from bytecode, the standard library's included."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """A leader that alone cannot reach the API server hands over, and the OneZone says why."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A zone starts from OpenNebula's database on a PVC, in S3 or in MariaDB, once that is approved."""
 
-from __future__ import annotations
-
 import base64
 import xmlrpc.client
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`kubectl onezone` looks at a zone; test_operator_away.py does the same without an operator."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.e2e import onezones, plugin

@@ -1,7 +1,5 @@
 """Users of a real directory log in at the leader and at a follower, over TLS."""
 
-from __future__ import annotations
-
 import xmlrpc.client
 from pathlib import Path
 

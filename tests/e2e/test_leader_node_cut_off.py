@@ -2,8 +2,6 @@
 more.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e import kube, onezones, timeouts

@@ -1,7 +1,5 @@
 """The leader's pod dies without a word: writes go on through the leader Service."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e import kube, onezones, timeouts

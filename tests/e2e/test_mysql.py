@@ -1,7 +1,5 @@
 """Each server of a OneZone keeps the zone's rows in a schema of a real MariaDB."""
 
-from __future__ import annotations
-
 import xmlrpc.client
 from typing import Any
 

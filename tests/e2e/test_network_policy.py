@@ -2,8 +2,6 @@
 further than its API, or not even there.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """OneGate answers at the zone's Service and on a follower, before and after a failover."""
 
-from __future__ import annotations
-
 from tests.e2e import kube, onezones, timeouts
 
 pytestmark = timeouts.limit(600)

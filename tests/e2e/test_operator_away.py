@@ -1,7 +1,5 @@
 """With no operator a zone lives on: it is looked at, fails over, and can be deleted."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from pathlib import Path

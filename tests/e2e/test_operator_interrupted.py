@@ -2,8 +2,6 @@
 loses a write.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 import time

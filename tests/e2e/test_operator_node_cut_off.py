@@ -1,7 +1,5 @@
 """The operator's node loses its network for a moment: connections stay open, and are dead."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

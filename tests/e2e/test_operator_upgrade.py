@@ -3,8 +3,6 @@
 What docs/how-to/upgrade.md tells users to type is what runs here.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re

@@ -1,7 +1,5 @@
 """spec.outbound and spec.retention take effect in a server."""
 
-from __future__ import annotations
-
 import json
 import ssl
 from pathlib import Path

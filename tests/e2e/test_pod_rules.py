@@ -2,8 +2,6 @@
 enforces, a user ID that the images do not know, and OwnerReferencesPermissionEnforcement.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A zone archives its log into a real S3 store, and goes back to a time between two writes."""
 
-from __future__ import annotations
-
 from tests.e2e import buckets, kube, timeouts
 from tests.e2e.archives import names, wait_until_archived, windows, write
 from tests.e2e.onezonetasks import Task

@@ -1,7 +1,5 @@
 """The README's OneZone is ready for production, and returns from its backup and its key."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

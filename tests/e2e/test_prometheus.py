@@ -2,8 +2,6 @@
 and is silent about a healthy zone.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """A Ready zone is what its user asked for: spread, visible, reachable, and with few rights."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e import kube, onezones, timeouts

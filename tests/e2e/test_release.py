@@ -3,8 +3,6 @@
 The release is built from a commit of the working tree, unless ONEZONE_DIST names a finished one.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

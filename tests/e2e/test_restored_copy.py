@@ -1,7 +1,5 @@
 """Copies of a zone behind NetworkPolicies: beside their original, and after it is gone."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.e2e import kube, onezones, timeouts

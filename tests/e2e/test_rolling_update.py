@@ -2,8 +2,6 @@
 stops at one pod.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e import clients, kube, onezones, timeouts

@@ -1,7 +1,5 @@
 """`kubectl scale` works on a OneZone, and servers that left come back into the zone."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e import kube, onezones, timeouts

@@ -1,7 +1,5 @@
 """Sealed backups and an encrypted archive, in a real S3 store."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from pathlib import Path
 from typing import Any

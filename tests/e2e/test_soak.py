@@ -3,8 +3,6 @@
 The seed is printed: the same seed takes the same steps.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A standby follows an archive in a real S3 store, and a field promotes it after a handover."""
 
-from __future__ import annotations
-
 import json
 
 from tests.e2e import buckets, https, kube, timeouts

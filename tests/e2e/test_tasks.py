@@ -1,7 +1,5 @@
 """OneZoneTasks: what a user has done with a zone is done, or says why not, while clients write."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

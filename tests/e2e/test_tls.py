@@ -1,7 +1,5 @@
 """https on request: clients trust ca.crt of the Secret, and rotation costs no call."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import xmlrpc.client

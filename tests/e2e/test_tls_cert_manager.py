@@ -6,8 +6,6 @@ users know: the certificate is renewed, and the issuer signs with another interm
 the same root.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Each recipe of the manual's page on Velero, run as written, brings back the zone's database."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

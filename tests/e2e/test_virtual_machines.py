@@ -2,8 +2,6 @@
 and tunnels pass through the pods.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import socket

@@ -6,8 +6,6 @@ refused by a real API server. For the rest the class is told to allow it, and th
 the storage driver: it says that a volume has become larger.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

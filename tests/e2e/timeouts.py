@@ -4,8 +4,6 @@ They are for two cores that run four nodes, the servers and the tests. A promise
 the documentation; these only tell late from never.
 """
 
-from __future__ import annotations
-
 import pytest
 
 CLUSTER_READY = 1500

@@ -1,7 +1,5 @@
 """Traefik as the cluster's Ingress controller: a process in the network namespace of one node."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 The lab has no CSI driver. Velero takes its snapshots through the plugin in tests/velero instead.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Promises about every moment, not only about the end: all versions of an object are looked at."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

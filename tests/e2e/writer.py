@@ -5,8 +5,6 @@ used before: a write whose outcome is unknown is not tried again under the same 
 nothing can be counted twice.
 """
 
-from __future__ import annotations
-
 import queue
 import threading
 import time

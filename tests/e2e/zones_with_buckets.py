@@ -1,7 +1,5 @@
 """Zones that back up to a bucket, and the places where its keys must not show."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator
 from typing import Any

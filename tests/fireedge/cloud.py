@@ -1,7 +1,5 @@
 """Adds an object of every kind to the demo zone, so that each page has details to show."""
 
-from __future__ import annotations
-
 from lxml import etree
 
 from lab.processes import wait_until

@@ -3,8 +3,6 @@
 ``FIREEDGE_DIR`` names the directory ``src/fireedge`` of OpenNebula's source, after its build.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """OpenNebula's FireEdge, run from a directory in which it was built. It reaches loopback only."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

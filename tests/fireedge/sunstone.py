@@ -1,7 +1,5 @@
 """Drives Sunstone as a user does. Its elements are named by their attribute ``data-cy``."""
 
-from __future__ import annotations
-
 import re
 import time
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """The judges of GitOps tools: the Go library kstatus, and Argo CD's health script in Lua 5.1."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A Git repository that `git http-backend` serves on loopback."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

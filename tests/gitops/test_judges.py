@@ -1,7 +1,5 @@
 """What kstatus and Argo CD make of the statuses that the operator builds."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -3,8 +3,6 @@
 The package is built once for all.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import warnings

@@ -3,8 +3,6 @@
 What our packages need is fetched as well, so that tests build and install them offline.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """The Debian package of the former release, built once from its commit by its own builder."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -4,8 +4,6 @@ Each has systemd, a network card and files of its own. Addresses and hooks are t
 "Front-end HA".
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

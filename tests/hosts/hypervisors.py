@@ -4,8 +4,6 @@ They install from a repository on their disk. ``python -m tests.hosts.hypervisor
 ``make prepare``, downloads it once.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -3,8 +3,6 @@
 As the others they are namespaces. Each has a cgroup, which systemd needs to tell services apart.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -5,8 +5,6 @@ what it changes there is in its folder, from which it boots again. Nothing has a
 lab, so that labs run beside each other, and all of one ends with the process that made it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

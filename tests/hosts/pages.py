@@ -1,7 +1,5 @@
 """Reads the commands of the manual's pages on bare metal, and what they print."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 Those that take ``machines`` share them, and each continues where the one before has ended.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 

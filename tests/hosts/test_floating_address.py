@@ -1,7 +1,5 @@
 """A floating address on real network cards: who has it, who learns it, and what else stays."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -3,8 +3,6 @@
 A client writes to the floating IP all the time.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import NamedTuple

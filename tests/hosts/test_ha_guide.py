@@ -4,8 +4,6 @@ Each has systemd, the Debian package and its own MariaDB, and a host name that i
 The only other steps are those that a command prints. The tests continue with the same zone.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

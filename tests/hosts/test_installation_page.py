@@ -4,8 +4,6 @@ The test types the page's commands. It only fills in a token and a date, confirm
 emulates the guest, since the lab has no KVM.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

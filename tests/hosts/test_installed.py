@@ -1,7 +1,5 @@
 """Three machines with nothing but Debian: the package, one command for each, and an upgrade."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

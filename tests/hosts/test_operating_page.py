@@ -3,8 +3,6 @@
 Each has systemd, sshd and the Debian package. Tests of ``onezone serversync`` use them afterwards.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A zone of the former release's real package is upgraded, one server at a time, under writes."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

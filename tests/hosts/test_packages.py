@@ -1,7 +1,5 @@
 """The .deb on each Debian and the .rpm under the real rpm, on machines that have no Python."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """A client that writes to the floating IP all the time, and who has that address."""
 
-from __future__ import annotations
-
 import itertools
 import sys
 import threading

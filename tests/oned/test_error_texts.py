@@ -4,7 +4,7 @@ import ast
 import re
 from pathlib import Path
 
-from oned.errors import describe
+from oned.base.errors import describe
 
 ROOT = Path(__file__).parents[2]
 MAY_BE_EMPTY = r"\b(TimeoutError|ConnectionError|aiohttp\.ClientError|Exception)\b"
@@ -27,4 +27,4 @@ def test_handlers_of_such_errors_do_not_rely_on_their_text():
                 bare = re.search(rf"str\({handler.name}\)(?! or)|{{{handler.name}}}", body)
                 if bare and re.search(MAY_BE_EMPTY, head) and "__name__" not in body:
                     careless.append(f"{path}:{handler.lineno}")
-    assert not careless, "use oned.errors.describe"
+    assert not careless, "use oned.base.errors.describe"

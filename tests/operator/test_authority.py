@@ -1,7 +1,5 @@
 """The certificates have the form that the servers expect (docs/development/contracts.md)."""
 
-from __future__ import annotations
-
 import ssl
 from datetime import UTC, datetime, timedelta
 

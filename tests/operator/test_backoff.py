@@ -1,7 +1,5 @@
 """The pause between attempts."""
 
-from __future__ import annotations
-
 from onezone_operator.backoff import Backoff
 
 

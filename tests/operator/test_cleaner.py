@@ -1,7 +1,5 @@
 """The cleaner drops connections to dead servers, and no others."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Watches that fail while the operator runs affect only their own kind and namespace."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Real servers run with the operator's DB setting, against one MariaDB with TLS."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 
@@ -9,8 +7,8 @@ import pytest
 
 from lab import mariadb
 from lab.processes import BenchmarkError, free_ports
+from oned.base.errors import StorageError
 from oned.config import parse_config
-from oned.errors import StorageError
 from oned.storage import backends
 from oned.storage.mirror_trouble import Message, Trouble
 from onezone_operator.kube.authority import create_authority, issue_api_certificate

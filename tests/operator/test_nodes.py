@@ -1,7 +1,5 @@
 """Which nodes a server may use, as read from their cached manifests."""
 
-from __future__ import annotations
-
 import pytest
 
 from onezone_operator import naming

@@ -1,7 +1,5 @@
 """The operator's metrics of reconciliations, wake-ups, conditions and API calls."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Real servers run with the operator's API_TLS and certificate, and the operator calls them."""
 
-from __future__ import annotations
-
 import re
 import urllib.parse
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The work queue runs one reconciliation at a time per zone, and backs off after errors."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The servers' side of the operator: XML-RPC and ``/status`` over real HTTP."""
 
-from __future__ import annotations
-
 import ssl
 import xmlrpc.client
 

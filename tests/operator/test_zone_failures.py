@@ -1,7 +1,5 @@
 """The kind of a failed reply: from its headers, or from the wording of an older server."""
 
-from __future__ import annotations
-
 import xmlrpc.client
 
 import pytest

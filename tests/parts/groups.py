@@ -11,14 +11,15 @@ def _oned(prefixes: str) -> tuple[str, ...]:
 
 
 INPUT_GROUPS = {
-    "consensus": _oned("raft/ node/ fitness/ background clock_"),
+    "consensus": _oned("raft/ node/ fitness/ base/background base/clock_"),
     "database": _oned("storage/ model/tables/"),
     "server": _oned(
-        """server/ config/ net/ leader_hooks/ telemetry/ cli/server/ compat/ __init__.py __main__.py
-        private.py textfiles.py py.typed"""
+        """server/ config/ net/ leader_hooks/ telemetry/ cli/server/ __init__.py __main__.py base/
+        py.typed"""
     ),
     "api": _oned(
-        "api/ transactions/ model/ template/ constants.py errors.py printable.py advice.py"
+        """api/ transactions/ model/ template/ base/constants.py base/errors.py base/printable.py
+        base/advice.py"""
     ),
     "resources": _oned("resources/ fsck/"),
     "vms": _oned("resources/vms/ resources/hosts/ controller/"),
@@ -52,7 +53,12 @@ INPUT_GROUPS = {
         "oned/LICENSE",
         "operator/LICENSE",
     ),
-    "dependencies": ("requirements/", "oned/pyproject.toml", "operator/pyproject.toml"),
+    "dependencies": (
+        "requirements/",
+        "oned/pyproject.toml",
+        "operator/pyproject.toml",
+        ".python-version",
+    ),
     "examples": ("examples/",),
     "manual": ("docs/",),
     "simulator": ("proof/sim/",),

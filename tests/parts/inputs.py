@@ -6,8 +6,6 @@ of the manual that they name. Imports of the product are not followed, because a
 nearly all of it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import subprocess
@@ -165,6 +163,6 @@ def _list_files(root: Path) -> list[str]:
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
     try:
         listing = subprocess.run(command, cwd=root, capture_output=True, text=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return []
     return [file for file in listing.stdout.split("\0") if (root / file).is_file()]

@@ -92,8 +92,7 @@ SYSTEM = (
     ),
     Part(
         "programs",
-        "unit tests that need Helm, actionlint, promtool, OpenSSH, Zensical, libvirt's schema "
-        "or git history",
+        "unit tests that need Helm, actionlint, promtool, OpenSSH, Zensical or libvirt's schema",
         (
             "tests/oned/cli/test_shared_files.py",
             "tests/oned/model/test_encryption.py",
@@ -103,7 +102,6 @@ SYSTEM = (
             "tests/chart/",
             "tests/docs/test_site.py",
             "tests/workflows/",
-            "tests/releases/test_aliases.py",
         ),
         needs=(
             "OpenSSH",

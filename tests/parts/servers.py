@@ -106,7 +106,7 @@ SERVERS = (
             "tests/operator/fixtures/test_same_apply.py",
             "tests/oned/processes/test_awaited_deposit.py",
             "tests/oned/processes/test_ageing_zone.py",
-            "tests/oned/processes/test_later_data.py",
+            "tests/oned/processes/test_lost_changes.py",
             "tests/oned/processes/test_encrypted_archive.py",
             "tests/oned/server/enrolment/test_sealed_zone.py",
             "tests/oned/processes/test_reverted_volumes.py",

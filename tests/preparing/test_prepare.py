@@ -3,8 +3,6 @@
 The tests share one zone of three servers, and build on each other.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Releases with the real chart and tiny images, which take no Docker engine to build."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shutil

@@ -1,7 +1,5 @@
 """`make publish` with a real registry on loopback, skopeo, Helm and cosign."""
 
-from __future__ import annotations
-
 import base64
 import dataclasses
 import json

@@ -3,8 +3,6 @@
 Every address in them is a loopback address.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Real servers of this tree and the releases get templates from ``generated_input`
 datastores are dummies, and the attributes that would make a server connect to anything are skipped.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json
@@ -352,7 +350,7 @@ def refusal(server: Server, target: Target, case: Case) -> str:
 
 def is_listed(call: str, case: Case) -> bool:
     tried = call, case.path.strip(), case.form
-    return any(all(map(re.fullmatch, it, tried)) for it in EXCEPTIONS.values())
+    return any(all(map(re.fullmatch, it, tried, strict=False)) for it in EXCEPTIONS.values())
 
 
 @pytest.mark.parametrize("call", TARGETS)
@@ -374,7 +372,7 @@ def test_nothing_that_a_release_took_is_refused(servers, call):
 _CHECK = """
 import json, sys
 from oned.config import parse_config
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 
 def passes(text):
     try:

@@ -1,7 +1,5 @@
 """No name that a release made public is lost: see docs/reference/versions.md."""
 
-from __future__ import annotations
-
 import pytest
 
 from tools.releases import public_names
@@ -14,10 +12,9 @@ def present():
 
 def test_no_public_name_is_lost(present):
     lost = public_names.render(public_names.recorded() - present)
-    assert not lost, f"keep these names working, with an alias if need be:\n{lost}"
+    assert not lost, f"keep these names working:\n{lost}"
 
 
 def test_new_names_are_recorded(present):
-    """Import paths are recorded only at a release."""
-    new = {each for each in present - public_names.recorded() if not each[0].startswith("import")}
+    new = present - public_names.recorded()
     assert not new, "run: .venv/bin/python -m tools.releases.public_names"

@@ -1,7 +1,5 @@
 """Stored formats change only with a new zone level: see docs/reference/versions.md."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.model.tables.levels import FIRST, LATEST

@@ -1,7 +1,5 @@
 """All parts of a release declare the same version, and carry the licence."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import tomllib

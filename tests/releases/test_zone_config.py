@@ -1,7 +1,5 @@
 """What the operator accepts in ``spec.config`` passes ``oned check`` and is read as given."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A client on one connection, that writes all along and never tries a call again."""
 
-from __future__ import annotations
-
 import http.client
 import threading
 import time

@@ -1,7 +1,5 @@
 """HAProxy with a configuration of examples/haproxy."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

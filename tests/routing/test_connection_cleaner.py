@@ -4,8 +4,6 @@ A node in a network namespace forwards a Service's address to one server, as kub
 that server's network disappears without a word, and the node forwards to another one.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import secrets

@@ -1,7 +1,5 @@
 """HAProxy, configured by examples/haproxy/api.cfg, sends calls to the leader."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os
@@ -108,7 +106,7 @@ def allocate(address: str, session: str, name: str) -> bool:
             return False
         (answer,), _ = xmlrpc.client.loads(text)
         return bool(answer[0])
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
     finally:
         connection.close()

@@ -4,8 +4,6 @@ FireEdge itself takes ten minutes to build. Of it this needs only what makes it 
 logged in is in the memory of one process.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import re

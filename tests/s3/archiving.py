@@ -1,7 +1,5 @@
 """A local zone that archives its log to a bucket."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

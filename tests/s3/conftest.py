@@ -1,7 +1,5 @@
 """The S3 server of the tests in this folder."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

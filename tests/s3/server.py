@@ -1,7 +1,5 @@
 """A real S3 server for tests: versitygw, built from its pinned module, on a directory."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os

@@ -1,7 +1,5 @@
 """Real servers archive their log through failovers and outages, and are restored from it."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Backups in a bucket of a real server: whole or not there, and no secret in what is said."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os
@@ -16,7 +14,7 @@ from urllib.parse import urlsplit
 import obstore
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage import locations
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]

@@ -1,7 +1,5 @@
 """A host's restic keeps backups in a real S3 server, over https."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.agent.errors import Failed

@@ -1,7 +1,5 @@
 """A standby follows an archive in a real S3 store."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.oned.processes.machines import until

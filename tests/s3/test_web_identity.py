@@ -1,7 +1,5 @@
 """S3 without static keys: a real store, and a token service that checks each token."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import time
@@ -9,7 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage import web_identity
 from oned.storage.locations import place
 from tests.oned.processes.machines import until

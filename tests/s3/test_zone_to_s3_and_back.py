@@ -1,7 +1,5 @@
 """A running zone is backed up into a bucket, and rebuilt from it; all of it is real."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

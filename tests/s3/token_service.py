@@ -1,7 +1,5 @@
 """A token service (STS) on loopback, which checks tokens and hands out an S3 server's keys."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hmac

@@ -1,7 +1,5 @@
 """`make release` refuses a checkout that is dirty, or whose versions and tags disagree."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

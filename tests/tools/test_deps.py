@@ -19,7 +19,7 @@ def planned(folder: Path, *words: str) -> str:
 @pytest.fixture
 def checkout(tmp_path: Path) -> Path:
     """A folder whose .venv is up to date, and has this Python."""
-    for name in ("requirements", "oned", "operator"):
+    for name in ("requirements", "oned", "operator", ".python-version"):
         (tmp_path / name).symlink_to(ROOT / name)
     (tmp_path / ".venv/bin").mkdir(parents=True)
     (tmp_path / ".venv/bin/python").symlink_to(sys.executable)
@@ -36,7 +36,8 @@ def test_only_another_python_that_is_named_replaces_the_environment(checkout: Pa
     assert "--recreate" not in planned(checkout, verb)
 
 
-def test_a_named_python_that_is_too_old_is_refused(monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr(deps, "PYTHON_FLOOR", (4, 0))
-    with pytest.raises(SystemExit, match=r"Python 3\.11 to 3\.14 is needed"):
-        deps.interpreter(is_named=True)
+def test_a_python_that_is_too_old_is_refused(monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.setattr(deps, "PYTHON_FLOOR", "4.0")
+    monkeypatch.setattr(sys, "argv", ["deps"])
+    with pytest.raises(SystemExit, match=r"Python 4\.0 is needed, and this is 3\."):
+        deps.main()

@@ -1,7 +1,5 @@
 """A bill of materials names exactly what the images install, with hashes and licences."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The workflows for GitHub Actions pass actionlint, and call what the Makefile has."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

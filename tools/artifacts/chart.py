@@ -1,7 +1,5 @@
 """Packages the chart for a registry, and renders it as plain manifests for `kubectl apply`."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Checks that a checkout can be released: it is clean, and its versions and tags agree."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

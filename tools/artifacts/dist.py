@@ -3,8 +3,6 @@
 The folder is flat, so that each file can be attached to a release on GitHub.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Reads what programs and shared libraries need from the machine that runs them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

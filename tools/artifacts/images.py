@@ -4,8 +4,6 @@ A tag is a digest of the image's sources. So a tag is never reused, a node that 
 pull, and a change of the code rolls the pods.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import os

@@ -3,8 +3,6 @@
 packaging/python.json pins it and its libraries. Run this module to pin their newest builds.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os

@@ -1,7 +1,5 @@
 """Generates the man pages of the .deb and the .rpm from the declarations behind ``--help``."""
 
-from __future__ import annotations
-
 import gzip
 import inspect
 import re

@@ -1,7 +1,5 @@
 """Writes images as OCI archives, and joins those of several architectures under one index."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import tempfile

@@ -1,7 +1,5 @@
 """Builds the .deb and the .rpm of oned. Both have the same files, with their own Python."""
 
-from __future__ import annotations
-
 import argparse
 import fcntl
 import itertools

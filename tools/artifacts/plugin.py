@@ -1,7 +1,5 @@
 """Bundles `kubectl onezone` with its locked dependencies, so that it needs only Python."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 import tomllib

@@ -4,8 +4,6 @@ Afterwards the chart and install.yaml in dist/ name the pushed images, and dist/
 of the merged architectures. A run that fails leaves dist/ as it was, and can be repeated.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Pushes images and charts to an OCI registry, with the credentials of `docker login`."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Builds a release for this machine's architecture from a clean checkout, and replaces dist/."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Prepares and caches the packages' Python, with oned's locked dependencies and all bytecode."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shutil

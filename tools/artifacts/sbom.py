@@ -4,8 +4,6 @@ Names, versions, hashes and dependents come from the lock files. Licences come f
 packages, which are the locked ones, and for the interpreter and its libraries from their lock file.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib.metadata
 import json

@@ -1,7 +1,5 @@
 """Signs with cosign and a key. No transparency log or other outside service takes part."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

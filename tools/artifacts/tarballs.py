@@ -1,7 +1,5 @@
 """Writes reproducible tar.gz files."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import tarfile

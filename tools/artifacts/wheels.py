@@ -1,7 +1,5 @@
 """Builds our wheels, and downloads those of the locked dependencies for any version of Python."""
 
-from __future__ import annotations
-
 import hashlib
 import platform
 import shutil

@@ -1,7 +1,5 @@
 """The page of all declared attributes, from their schemas and the default oned.conf."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections import defaultdict

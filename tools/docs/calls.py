@@ -1,7 +1,5 @@
 """The page of the API's methods, from the registry that answers them."""
 
-from __future__ import annotations
-
 import json
 from itertools import groupby
 

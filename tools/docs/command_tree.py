@@ -1,7 +1,5 @@
 """Walks a program's commands and options, for its reference page and its man page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

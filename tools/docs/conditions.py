@@ -1,7 +1,5 @@
 """Builds the page of the conditions, reasons and Events that the operator's source uses."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Builds the page of the fixtures from their CRDs and the planner's reasons."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Builds the page of impairments from their declarations."""
 
-from __future__ import annotations
-
 from oned.fitness.impairments import ALL, Impairment
 from tools.docs.problems import remedy_cell
 

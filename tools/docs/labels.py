@@ -1,7 +1,5 @@
 """Builds the reference page of the operator's labels and annotations."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 from itertools import pairwise

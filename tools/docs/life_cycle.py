@@ -1,7 +1,5 @@
 """Builds the page of a VM's life cycle from the declarations of the operations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from inspect import getdoc
 

@@ -4,8 +4,6 @@
 setting's default. ``{… size}`` shows a number of bytes as KiB or MiB.
 """
 
-from __future__ import annotations
-
 import re
 from operator import attrgetter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Lists the exported metrics and those that alerts and dashboards query, for pages and tests."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

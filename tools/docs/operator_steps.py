@@ -1,7 +1,5 @@
 """Builds the pages on the operator's steps and a zone's objects, from the operator's tables."""
 
-from __future__ import annotations
-
 from onezone_operator.models.inventory import DERIVED, IRREPLACEABLE
 from onezone_operator.reconcile.order import ORDER
 

@@ -1,7 +1,5 @@
 """Builds the reference pages. Each builder returns one page, and reads only the source."""
 
-from __future__ import annotations
-
 import copy
 import inspect
 import json

@@ -1,10 +1,8 @@
 """Builds the page of standing problems from their declarations."""
 
-from __future__ import annotations
-
 import re
 
-from oned.advice import KUBERNETES, LOCAL, PACKAGE, Installation
+from oned.base.advice import KUBERNETES, LOCAL, PACKAGE, Installation
 from oned.fitness import impairments, production, remedies
 from oned.fitness.problems import ALL, Problem, Subject
 from oned.manual import pages

@@ -1,7 +1,5 @@
 """The page of the chart's values, from values.yaml: defaults, and the comments above them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

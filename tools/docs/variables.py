@@ -1,7 +1,5 @@
 """Reference text for environment variables that no settings class describes."""
 
-from __future__ import annotations
-
 from oned.cli.client import DEFAULT_TIMEOUT_SECONDS
 from oned.cli.credentials import DEFAULT_ENDPOINT, SYSTEM_DIRECTORY
 from oned.config.environment import DEFAULT_VAR

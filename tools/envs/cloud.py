@@ -8,8 +8,6 @@ The zone is the local one in the directory ZONE. Without that variable it is the
 hosts already, else that of `make up`, else ./zone. HOSTLAB_DIR is where the hosts' disks are.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import os

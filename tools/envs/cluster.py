@@ -12,8 +12,6 @@
 Environment: KUBECONFIG (use that cluster), IMAGE_REGISTRY (push images there), BASE_IMAGE.
 """
 
-from __future__ import annotations
-
 import argparse
 
 from tools import commands

@@ -4,8 +4,6 @@ It uses the cluster of KUBECONFIG if that is set, else one that an earlier run c
 kind cluster from kind-config.yaml. Without a registry, lab/kindlab builds the node image.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import fcntl
 import json

@@ -10,7 +10,6 @@ import hashlib
 import importlib.util
 import os
 import platform
-import shutil
 import sys
 import venv
 from pathlib import Path
@@ -25,7 +24,7 @@ STAMP = VENV / ".installed"
 """Tells make that everything is installed."""
 RUNTIME_STAMP = VENV / ".runtime"
 """Holds the digest of what oned was installed from."""
-PYTHON_FLOOR = (3, 11)
+PYTHON_FLOOR = (commands.ROOT / ".python-version").read_text().strip()
 
 # Most modules are never imported; Python compiles the others when they are.
 INSTALL = ("--disable-pip-version-check", "install", "-q", "--no-compile")
@@ -33,16 +32,10 @@ LOCKED = (PYTHON, "-m", "pip", *INSTALL, "--require-hashes", "-r")
 EDITABLE = (PYTHON, "-m", "pip", *INSTALL, "--no-deps", "--no-build-isolation", "-e")
 
 
-def interpreter(*, is_named: bool) -> str:
-    """Return this interpreter if it is new enough, else, unless the user named it, one on PATH."""
-    if sys.version_info >= PYTHON_FLOOR:
-        return sys.executable
-    for minor in (14, 13, 12, 11):
-        if not is_named and (found := shutil.which(f"python3.{minor}")):
-            return found
-    return commands.fail(
-        "Python 3.11 to 3.14 is needed", next_command="give make PYTHON=…/python3.11"
-    )
+def is_new_enough(python: Path | str) -> bool:
+    """Whether this interpreter runs, and has the version of .python-version or a later one."""
+    floor = tuple(map(int, PYTHON_FLOOR.split(".")))
+    return commands.answers(python, "-c", f"import sys; sys.exit(sys.version_info < {floor})")
 
 
 def runtime_digest() -> str:
@@ -58,17 +51,17 @@ def has_runtime() -> bool:
     return (
         RUNTIME_STAMP.exists()
         and RUNTIME_STAMP.read_text() == runtime_digest()
-        and commands.answers(PYTHON, "-c", "import oned.constants")
+        and commands.answers(PYTHON, "-c", "import oned.base.constants")
     )
 
 
 def create_venv(*, recreate: bool) -> None:
-    """Create the environment, unless it has a working pip and may stay."""
-    if not recreate and commands.answers(PYTHON, "-c", "import pip"):
+    """Create the environment, unless it is new enough, has a working pip and may stay."""
+    if not recreate and is_new_enough(PYTHON) and commands.answers(PYTHON, "-c", "import pip"):
         return
     commands.say(f"creating .venv with Python {platform.python_version()}")
     has_ensurepip = importlib.util.find_spec("ensurepip") is not None
-    venv.create(VENV, clear=recreate, with_pip=has_ensurepip)
+    venv.create(VENV, clear=True, with_pip=has_ensurepip)
     if not has_ensurepip:
         with TemporaryDirectory() as folder:
             wheel = pip_wheel.download(Path(folder))
@@ -99,9 +92,11 @@ def main() -> None:
     given = parser.parse_args()
     if given.runtime and not given.recreate and has_runtime():
         return
-    python = interpreter(is_named=given.recreate)
-    if python != sys.executable:
-        os.execv(python, [python, "-m", "tools.envs.deps", *sys.argv[1:]])  # noqa: S606
+    if not is_new_enough(sys.executable):
+        commands.fail(
+            f"Python {PYTHON_FLOOR} is needed, and this is {platform.python_version()}",
+            next_command=f"give make PYTHON=…/python{PYTHON_FLOOR}",
+        )
     install = install_runtime if given.runtime else install_everything
     try:
         create_venv(recreate=given.recreate)

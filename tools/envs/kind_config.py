@@ -1,7 +1,5 @@
 """Chooses the configuration of a new kind cluster: kind-config.yaml, or one with more workers."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

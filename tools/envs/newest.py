@@ -3,8 +3,6 @@
 The test tools keep their locked versions. Neither .venv nor the lock files change.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tomllib

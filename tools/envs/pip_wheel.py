@@ -1,7 +1,5 @@
 """Downloads a pinned pip, for a Python without ensurepip (Debian without python3-venv)."""
 
-from __future__ import annotations
-
 import hashlib
 import html
 import http.client

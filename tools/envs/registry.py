@@ -6,8 +6,6 @@
 Environment: KUBECONFIG (use that kind cluster), REGISTRY_PORT.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Creates a OneZone, waits until it is Ready, and tells how to reach its leader."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import time

@@ -1,14 +1,11 @@
 """Writes the generated files that are out of date."""
 
-from __future__ import annotations
-
 import argparse
 from importlib import import_module
 
 from tools import commands
 
 GENERATORS = (
-    "moved_modules",
     "tables",
     "plugin",
     "onedb",

@@ -1,7 +1,5 @@
 """Generates the rules by which the chart's upgrade guard checks ``allowed``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 The rules accept only spellings that every supported oned reads, since a zone may run an older one.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The operator's rules for ``spec.config`` are generated first, from oned's settings.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from collections.abc import Iterator

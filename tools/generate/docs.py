@@ -1,7 +1,5 @@
 """Generates the pages of docs/reference that ``tools.docs.pages.PAGES`` lists."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Generates the index of ``onedb``'s commands, from which it prints its help and loads one."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Generates the page that lists the parts of the tests, and the groups of their inputs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

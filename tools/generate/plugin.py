@@ -3,8 +3,6 @@
 The operator's distribution does not depend on oned's, so these modules import only click.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

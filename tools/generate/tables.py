@@ -1,7 +1,5 @@
 """Generates tables.json, which ``oned.storage.tables`` reads, from ``oned.storage.schema``."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -5,8 +5,6 @@ grows. Both tools come from npm, in the versions of ``package-lock.json``. To ch
 ``package.json``, and run ``npm install --package-lock-only`` in this directory.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Lints and type-checks the scripts that unchecked.txt does not list."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

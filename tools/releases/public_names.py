@@ -5,14 +5,11 @@ appends new names to the file of the current version; it never removes one. A li
 colon, and the names in that group. It also writes the records of ``released`` that are missing.
 """
 
-from __future__ import annotations
-
 import ast
 import importlib
 import re
 import tomllib
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -56,7 +53,6 @@ def present() -> Names:
         _programs,
         _settings,
         _sources,
-        _aliases,
         _monitoring,
         _kubernetes,
         _targets,
@@ -116,29 +112,15 @@ def _settings() -> Groups:
 
 
 def _sources() -> Groups:
-    """Import paths, and the names that are only declared as string constants."""
+    """The names that are only declared as string constants."""
     for source in (folder / "src" for folder in DISTRIBUTIONS):
         for path in source.rglob("*.py"):
             package = ".".join(path.parent.relative_to(source).parts)
-            if path.stem == "__init__":
-                yield f"import {package}", vars(importlib.import_module(package)).get("__all__", ())
-            parent, _, last = f"{package}.{path.stem}".removesuffix(".__init__").rpartition(".")
-            yield f"import {parent}".strip(), [last]
             texts = _strings(path)
             yield "environment", [text for text in texts if re.fullmatch(r"ONED?_[A-Z_]+", text)]
             if serving := [it for it in _SERVING if f"{package}.".startswith(f"oned.{it}.")]:
                 routes = filter(re.compile(r"/[\w.]+").fullmatch, texts)
                 yield f"routes {serving[0].rpartition('.')[2]}", routes
-
-
-def _aliases() -> Groups:
-    """Recorded import paths that still work, whether or not a file has their name."""
-    for group, name in recorded():
-        if group.startswith("import "):
-            with suppress(ImportError):
-                package = group.removeprefix("import ")
-                if hasattr(__import__(package, fromlist=[name]), name):
-                    yield group, [name]
 
 
 def _strings(path: Path) -> list[str]:
@@ -210,10 +192,8 @@ def make_verbs() -> list[str]:
 
 
 def record() -> None:
-    """Append the names that no file has yet. Modules may move freely until they are released."""
+    """Append the names that no file has yet."""
     new = present() - recorded()
-    if ".dev" in __version__:
-        new = {each for each in new if not each[0].startswith("import")}
     path = RECORDS / f"{'.'.join(__version__.split('.')[:2])}.txt"
     with path.open("a") as file:
         file.write(render(new))

@@ -1,7 +1,5 @@
 """The format of the records in tests/releases: a line is a group, a colon, and its names."""
 
-from __future__ import annotations
-
 from itertools import groupby
 from pathlib import Path
 

@@ -4,8 +4,6 @@ tests/releases/levels has one file for each recorded level. A line is a group, a
 names. The file of a released level is never rewritten.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import fields

@@ -4,8 +4,6 @@ The server runs from a folder of sources, which may be an earlier release's. A g
 the path of an element below the root, and its names are the element's children.
 """
 
-from __future__ import annotations
-
 import shlex
 import sys
 import tempfile

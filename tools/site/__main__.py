@@ -1,7 +1,5 @@
 """Builds the manual as a site in build/site/html, and fails on a broken link or anchor."""
 
-from __future__ import annotations
-
 import argparse
 
 from tools import commands, javascript

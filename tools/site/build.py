@@ -1,7 +1,5 @@
 """Runs Zensical on a copy of the manual."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -5,8 +5,6 @@ anchors. So markdown-it renders each page, and Python-Markdown sees only the hea
 builds the table of contents.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from html import unescape

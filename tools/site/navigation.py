@@ -4,15 +4,12 @@ Each ``##`` heading there is a tab, and each table row below it is a group of pa
 listed twice appears at its last place. ``x.md`` or ``x/README.md`` brings the pages of ``x/``.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
-from typing import TypeAlias
 
 from tools import commands
 
-Menu: TypeAlias = "list[str | dict[str, str | Menu]]"
+type Menu = "list[str | dict[str, str | Menu]]"
 """Zensical's ``nav``: each entry is a page's path, or maps a title to a path or a submenu."""
 
 _INDEX = "docs/README.md"

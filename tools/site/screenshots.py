@@ -1,7 +1,5 @@
 """Replaces the pictures of the console in docs/images, using a temporary demo zone and Chromium."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

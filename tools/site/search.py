@@ -5,8 +5,6 @@ note like a guide. The worker in ``search.js`` ranks whole pages with MiniSearch
 multiplies each score by the page's weight from this module.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from fnmatch import fnmatch

@@ -4,8 +4,6 @@ The site does not know where the repository is hosted. So a linked file, such as
 a page that shows it, and a linked folder becomes a page that lists it.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -4,8 +4,8 @@ A zone is the control plane of one cloud: a few servers, each an ``oned`` proces
 of the database. Their leader executes all changes, and sends orders to the agent on each host, a
 machine that runs VMs.
 
-ARCHITECTURE.md lists the packages, and the modules beside them are shared helpers. Begin reading at
-``server.assembly``, which wires a server together, or at ``api.dispatcher`` to follow a call.
+ARCHITECTURE.md lists the packages. Begin reading at ``server.assembly``, which wires a server
+together, or at ``api.dispatcher`` to follow a call.
 
 docs/reference/glossary.md defines the terms that users meet, such as order, placement and zone
 level. Each other term is defined in the package that uses it. Several packages share these:
@@ -44,8 +44,4 @@ level. Each other term is defined in the package that uses it. Several packages 
 - A VM's *outlook* predicts what would happen to it if its host failed.
 """
 
-from oned import compat
-
-__version__ = "0.7.0"
-
-compat.install()
+__version__ = "0.8.0.dev0"

@@ -9,7 +9,6 @@ Begin with ``cli``, which starts ``handlers``. ARCHITECTURE.md lists the package
 shared by them:
 
 - ``background``, ``backoff``: supervised tasks, and the pauses between retries.
-- ``compat``: the Python names of earlier releases.
 - ``config``: the operator's settings and allowlist.
 - ``errors``: the exceptions.
 - ``naming``: labels, annotations and object names.
@@ -25,7 +24,3 @@ docs/reference/glossary.md defines the terms that users meet. Several packages s
 - A *noun* is an object type as the API's method names spell it, such as ``vn`` in ``one.vn.info``.
 - A *settings path* is ``NAME`` or ``VECTOR/ITEM`` in oned.conf.
 """
-
-from onezone_operator import compat
-
-compat.install(__name__)

@@ -1,14 +1,12 @@
 """Runs the operator's background tasks, under one policy for errors and shutdown.
 
-It follows ``oned.background``, which the operator cannot import. If a task raises an exception:
+It follows ``oned.base.background``, which the operator cannot import. If a task raises an error:
 
 - ``keep`` logs it, and restarts the task after a bounded pause. So one zone or watch never stops
   the others.
 - ``essential`` logs it, and stops the process, which would otherwise look healthy and do nothing.
 - ``awaited`` leaves it to the code that awaits the task.
 """
-
-from __future__ import annotations
 
 import asyncio
 import itertools

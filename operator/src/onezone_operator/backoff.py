@@ -1,7 +1,5 @@
 """Exponential backoff, for every retry and poll of the operator that slows down."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 

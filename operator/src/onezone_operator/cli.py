@@ -1,7 +1,5 @@
 """The ``onezone-operator`` command: ``run``, ``clean-connections`` and ``crds``."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys

@@ -1,7 +1,5 @@
 """Settings of the operator, from the environment (``ONEZONE_…``)."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
@@ -162,7 +160,7 @@ class Settings(BaseSettings):
         env_prefix="ONEZONE_", extra="forbid", frozen=True, use_attribute_docstrings=True
     )
 
-    oned_image: str = "localhost/onezone/oned:0.7.0"
+    oned_image: str = "localhost/onezone/oned:0.8.0-dev"
     """Image for zones that do not specify one."""
 
     namespaces: Annotated[tuple[str, ...], NoDecode] = ()

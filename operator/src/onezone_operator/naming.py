@@ -3,8 +3,6 @@
 No other module of the operator spells out a name. Servers rely on some of them.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 GROUP: Final = "onezone.dev"

@@ -1,7 +1,5 @@
 """The RBAC rules that the operator needs. The chart's roles are generated from them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from onezone_operator.naming import (

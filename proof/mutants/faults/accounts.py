@@ -1,7 +1,5 @@
 """What changes together with a VM: quotas, capacity, leases and references; and its placement."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import CONTROLLER, HOLDINGS, SCHEDULING
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 

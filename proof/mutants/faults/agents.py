@@ -1,7 +1,5 @@
 """Orders on a host: the fencing token and the journal."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import AGENT, ATTEMPT, CONTROLLER, DISKS, JOURNAL, LEADER_TOKEN, MACHINES
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 

@@ -1,7 +1,5 @@
 """The audit record of a change."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 _AUDIT = "oned.transactions.audit"
@@ -16,7 +14,7 @@ MUTANTS = (
                 "        call.changes += (records.insert(call, record),)\n",
                 """\
         import asyncio
-        from oned.errors import ProposalError
+        from oned.base.errors import ProposalError
         from oned.model.tables.entry import Change
 
         database, own = self._database, Change((records.insert(call, record),))

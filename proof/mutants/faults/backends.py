@@ -1,7 +1,5 @@
 """Shared storage: epochs, mounts and image locks."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import DIRECTORIES, DISKS, MACHINES
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """A backup that the zone lists can be restored."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (

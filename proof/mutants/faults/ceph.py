@@ -1,7 +1,5 @@
 """Ceph: owners, epochs, second writers and the blocklist."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 _IMAGE, _VOLUME = "oned.agent.storage.ceph.rbd", "oned.agent.storage.ceph.volume"

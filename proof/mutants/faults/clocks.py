@@ -1,7 +1,5 @@
 """Clocks that are wrong together."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import CLOUD_FITNESS, Edit, Mutant
 
 MUTANTS = (

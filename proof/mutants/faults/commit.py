@@ -1,7 +1,5 @@
 """When an entry is committed: on whose disks it is, and who proves it."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import FOLLOWING, GROUP_COMMIT, LEADER_STATE, REPLICATION, STATE, WRITES
 from proof.mutants.mutant import Edit, Mutant
 

@@ -3,8 +3,6 @@
 The simulator's clients neither delete users nor write megabytes, so tests find some of these.
 """
 
-from __future__ import annotations
-
 from proof.mutants.faults import CHANGES, FACTS, HOLDS
 from proof.mutants.mutant import Edit, Mutant
 

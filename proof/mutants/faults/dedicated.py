@@ -1,7 +1,5 @@
 """Pinned CPUs and PCI devices are never given twice, and never leak."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 _PLACEMENTS = "oned.resources.vms.lifecycle.placements"

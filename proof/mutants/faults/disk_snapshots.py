@@ -1,7 +1,5 @@
 """Disk sizes and snapshots: the tables follow the files, and no snapshot is left behind."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import OPERATIONS
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """Files on hosts: complete or absent, and the last good copy is deleted last."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import DIRECTORIES, DISKS, MACHINES, OPERATIONS
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 

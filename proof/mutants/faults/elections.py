@@ -1,7 +1,5 @@
 """Who may lead: votes, terms, and who is protected from whom."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import (
     ELECTIONS,
     FOLLOWING,

@@ -1,7 +1,5 @@
 """Federation: shared rows converge, a lost write is reported, and what was revoked stays so."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import FEDERATION, Edit, Mutant
 
 _FORWARDING = "oned.federation.forwarding"

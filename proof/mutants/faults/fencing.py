@@ -1,7 +1,5 @@
 """Fencing: nothing starts elsewhere without it, and it harms no host that is in service."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import ENGINE
 from proof.mutants.mutant import Edit, Mutant
 

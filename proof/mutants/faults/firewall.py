@@ -1,7 +1,5 @@
 """No guest runs without its firewall rules, or keeps outdated ones."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 _AGENT = "oned.agent.network.firewall"

@@ -1,7 +1,5 @@
 """Fitness to lead: automatic transfers, the zone's time, and a second opinion on hosts."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import ELECTIONS, STATE
 from proof.mutants.mutant import CLOUD_FITNESS, FITNESS, Edit, Mutant
 

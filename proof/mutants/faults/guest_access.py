@@ -1,7 +1,5 @@
 """Commands in guests, scheduled actions and tunnels."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 _COMMANDS = "oned.agent.actions.guest_commands"

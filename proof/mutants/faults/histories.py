@@ -1,7 +1,5 @@
 """Whose data is the zone's."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import CONNECTIONS, CORRUPTION, LEADER_STATE, LINEAGE, MEMBERSHIP
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """Hotplug: the database follows what the guest has, and a persistent disk keeps its writes."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import OPERATIONS
 from proof.mutants.mutant import Edit, Mutant
 

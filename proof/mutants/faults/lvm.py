@@ -1,7 +1,5 @@
 """LVM: the lock of a volume group, activation, earlier data and leftovers."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 _HOST, _LEADER = "oned.agent.execution.group_locks", "oned.controller.group_locks"

@@ -1,7 +1,5 @@
 """Who counts, and with which disk."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import (
     ADMISSION,
     CONNECTIONS,

@@ -1,7 +1,5 @@
 """Migration: a guest runs in one place, and its newest memory and disks are the ones kept."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import OPERATIONS, RUN, TEARDOWN
 from proof.mutants.mutant import Edit, Mutant
 

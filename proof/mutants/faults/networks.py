@@ -1,7 +1,5 @@
 """An update of a network reaches every guest, and leaves none on the old VLAN."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import OPERATIONS
 from proof.mutants.mutant import Edit, Mutant
 

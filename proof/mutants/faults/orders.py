@@ -1,7 +1,5 @@
 """Orders on the leader: they are rows, silence is not failure, and a VM has one location."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import CONTROLLER, ENGINE, MONITORING, OPERATIONS, SENDER
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """What a caller is told of its change."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import FORWARDING, NODE, PENDING_PROPOSALS, ROLE_CHANGES
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """Affinity holds while VMs move, and plans survive a failover."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 _VMS = "oned.resources.vms"

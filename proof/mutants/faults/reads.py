@@ -1,7 +1,5 @@
 """What a linearizable read waits for."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import (
     FOLLOWING,
     FORWARDING,

@@ -1,7 +1,5 @@
 """A guest has the size and the settings that its VM shows, and never more than is booked."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import OPERATIONS
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """How a follower's log becomes the leader's: checks, truncation, flow."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import FOLLOWING, LEADER_STATE, LOG, MACHINE, PROGRESS
 from proof.mutants.mutant import Edit, Mutant
 

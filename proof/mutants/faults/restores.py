@@ -1,7 +1,5 @@
 """Restores: deleting orders, records, the comparison, silent hosts and reclaiming."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import RESTORES, Edit, Mutant
 
 _COMPARISON = "oned.resources.zone.restores"

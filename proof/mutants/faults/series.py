@@ -1,7 +1,5 @@
 """No operation changes what it was not aimed at, and no copy of a VM has a wider firewall."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import SERIES, Edit, Mutant
 
 MUTANTS = (

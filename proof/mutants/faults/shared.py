@@ -1,7 +1,5 @@
 """Faults that servers share: slow and stuck disks, and the network of the floating IP."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import FOLLOWING, STATE
 from proof.mutants.mutant import SHARED, Edit, Mutant
 

@@ -1,7 +1,5 @@
 """A zone's content as one file: what it must hold, and what it may replace."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import LEADER_STATE, MACHINE, REPLACING, SNAPSHOT, SNAPSHOTS
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """One transaction, applied once, the same everywhere."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import APPLYING, GROUP_COMMIT, PURGING, RECORDS, STORE, WRITING
 from proof.mutants.mutant import Edit, Mutant
 

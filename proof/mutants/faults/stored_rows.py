@@ -1,7 +1,5 @@
 """Drafts, data migrations, and the rows of operations and placements."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 
 _DRAFT, _MIGRATIONS, _OPERATIONS, _LEASES, _INTERRUPTIONS = (

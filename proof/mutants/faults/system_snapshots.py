@@ -1,7 +1,5 @@
 """A guest's memory stays out of images."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (

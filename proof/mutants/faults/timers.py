@@ -1,7 +1,5 @@
 """Clocks, leadership transfers, and what a leader does when its disk does not."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import ELECTIONS, GROUP_COMMIT, NODE, REPLICATION, ROLE_CHANGES
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """A TPM's state and its emulator follow the VM."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import MACHINES
 from proof.mutants.mutant import Edit, Mutant
 

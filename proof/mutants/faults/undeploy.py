@@ -1,7 +1,5 @@
 """Stopped and undeployed VMs: the last good copy is deleted last, and no other one stays."""
 
-from __future__ import annotations
-
 from proof.mutants.faults import OPERATIONS
 from proof.mutants.mutant import Edit, Mutant
 

@@ -1,7 +1,5 @@
 """Uploads and file images: no staging file is left behind, and a host fetches a VM's kernel."""
 
-from __future__ import annotations
-
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (

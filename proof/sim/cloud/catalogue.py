@@ -1,7 +1,5 @@
 """Collects the declarations in ``operations``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from proof.discovery import modules_of

@@ -1,7 +1,5 @@
 """A simulated Ceph cluster. Hosts mount it, so that guests open its images like files."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from xml.etree import ElementTree as ET

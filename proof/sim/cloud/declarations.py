@@ -1,7 +1,5 @@
 """The types with which the modules in ``operations`` describe calls and cases of the sweep."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A simulated QEMU process: its devices, its open files and its guest's memory."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Any
 from xml.etree import ElementTree as ET

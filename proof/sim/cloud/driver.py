@@ -1,14 +1,12 @@
 """Simulates SSH: each connection starts an agent process, which outlives it and its server."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextvars import Context
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale, TakenOver
@@ -27,7 +25,6 @@ SILENT_SECONDS = 10.0
 QUIET_SECONDS = 3.6
 """Until a connection or a session suspects that its host has fallen silent."""
 
-T = TypeVar("T")
 _Reply = Callable[[object, float], None]
 """Sends a value, late by so many seconds."""
 
@@ -225,7 +222,7 @@ class SimConnection:
 
     # --- messages ----------------------------------------------------------------------
 
-    async def _call(self, work: Callable[[], Awaitable[T]]) -> T:
+    async def _call[T](self, work: Callable[[], Awaitable[T]]) -> T:
         async def serve(reply: _Reply) -> None:
             reply(await work(), self._route.result_seconds)
 

@@ -1,7 +1,5 @@
 """The input and output of the judge's checks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

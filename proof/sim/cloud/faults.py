@@ -1,7 +1,5 @@
 """What happens to hosts, guests and connections. Each fault excuses only what it explains."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Fences the hosts of VM 0: words for scripts, and a fault for every case of the sweep."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The file system of a host. As POSIX allows, a power failure may undo what is not synced."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace

@@ -1,12 +1,10 @@
 """A simulated host: files, locks, programs, libvirt and guests. It runs on any asyncio loop."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
 from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.facets.bridges import Interface
@@ -24,8 +22,6 @@ CORES = 4
 MEMORY_KB = 4 << 20
 USED_MEMORY_KB = 3_141_592
 """A sample in each report, which can be recognized wherever it ends up."""
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -169,7 +165,7 @@ class Hypervisor:
         for holders in self.locks.values():
             holders.discard(holder)
 
-    async def run_program(self, seconds: float, effect: Callable[[], T], *locks: str) -> T:
+    async def run_program[T](self, seconds: float, effect: Callable[[], T], *locks: str) -> T:
         """A program that has its effect at the end. It outlives a killed caller, with the locks."""
         done: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         boots = self.boots

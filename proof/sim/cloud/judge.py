@@ -3,15 +3,12 @@
 It reads the reference tables, the hosts' files and libvirt, and never a server or a journal.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
-
-from typing_extensions import override
+from typing import override
 
 from oned import fsck
 from oned.agent.protocol import Order, Result, Token

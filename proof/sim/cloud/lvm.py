@@ -3,8 +3,6 @@
 As with LVM, nothing keeps hosts apart. What would destroy data is recorded for the judge.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

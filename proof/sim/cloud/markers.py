@@ -4,8 +4,6 @@ A marker is a negative write, so it goes wherever a guest's data would: into sna
 images and increments.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import count

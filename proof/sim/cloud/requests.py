@@ -1,7 +1,5 @@
 """What users have asked for each VM. It is known from their calls, not from the servers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from proof.linearizability import Outcome

@@ -1,7 +1,5 @@
 """One seed with VMs: random operations under random faults of servers and hosts."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ the VM's operation is at that step. The sweep begins after the last such word, s
 cover the way there.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

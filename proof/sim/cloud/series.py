@@ -4,8 +4,6 @@ Each step of ``series_steps`` declares its targets. Afterwards all other markers
 and no other NIC may allow more traffic.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from proof.sim.cloud.declarations import CEPH, STORAGES, THIN

@@ -1,7 +1,5 @@
 """The steps of a series. Their targets are derived from the calls, never from the servers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count

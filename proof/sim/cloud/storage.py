@@ -1,7 +1,5 @@
 """What the files on hosts must be. Only what is synced counts, since power may fail at any time."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ A boundary is the moment after a leader has written or committed an entry, after
 result was sent, and before each step of an agent. They are counted as the operation runs.
 """
 
-from __future__ import annotations
-
 import argparse
 import fnmatch
 import os

@@ -1,7 +1,5 @@
 """The faults that the sweep injects at a boundary."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

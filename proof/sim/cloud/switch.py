@@ -1,7 +1,5 @@
 """What Open vSwitch on a simulated host knows of filters. It carries no packets."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from oned.agent.protocol.rulesets import Port

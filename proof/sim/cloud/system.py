@@ -1,13 +1,11 @@
 """The ``System`` of ``oned.agent`` on a simulated host: one for each agent process."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from importlib import import_module
 from posixpath import normpath
-from typing import TypeVar, cast
+from typing import cast
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.protocol import Location, Reading, Report, Space
@@ -22,8 +20,6 @@ STEP_SECONDS = 0.002
 
 COMMAND_SECONDS = 0.04
 """About what a short program takes, such as virsh."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +44,7 @@ class SimSystem:
     def __init__(self, host: Hypervisor) -> None:
         self.host = host
 
-    def facet(self, facet: Facet[T]) -> T:
+    def facet[T](self, facet: Facet[T]) -> T:
         return cast("T", import_module(f"proof.sim.cloud.facets.{facet.name}").facet(self))
 
     def now(self) -> float:

@@ -1,7 +1,5 @@
 """The committed tables, read as a client would: with an XML parser and OpenNebula's numbers."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """libvirt's peer-to-peer live migration between two simulated hosts."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

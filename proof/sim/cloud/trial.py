@@ -1,15 +1,11 @@
 """How each run with VMs begins and ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, TypeVar, cast
-
-from typing_extensions import override
+from typing import Any, cast, override
 
 from oned.agent.protocol import Token
 from oned.controller.drivers.interface import TokenRejected
@@ -30,8 +26,6 @@ interval of reports, so that the next report does not hide a change that was mis
 
 LOOK_SECONDS = 0.1
 
-T = TypeVar("T")
-
 
 class CloudTrial(Trial):
     """A trial with hosts and users; ``awaited_steps`` are those that its script has yet to see."""
@@ -48,7 +42,7 @@ class CloudTrial(Trial):
         self._tasks.append(self.world.outside.create_task(work))
         self._tasks[-1].add_done_callback(asyncio.Task.result)  # an exception breaks a rule
 
-    def complete(self, work: Coroutine[Any, Any, T]) -> T:
+    def complete[T](self, work: Coroutine[Any, Any, T]) -> T:
         self.begin(work)
         self.wait(FINISH_SECONDS, self._tasks[-1].done, "a call is answered")
         return cast("T", self._tasks[-1].result())

@@ -1,7 +1,5 @@
 """The client of an upload. Its data bypasses the leader, so it writes to the host directly."""
 
-from __future__ import annotations
-
 import asyncio
 
 from oned.agent.protocol.disks import MB

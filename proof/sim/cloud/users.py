@@ -1,7 +1,5 @@
 """The simulated users' API calls. They read the committed tables to choose and to wait."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable

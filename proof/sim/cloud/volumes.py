@@ -1,7 +1,5 @@
 """Where the judge finds a disk or an image that is not a file: in Ceph, or in a volume group."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from proof.sim.cloud import ceph, lvm

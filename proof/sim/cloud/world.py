@@ -1,11 +1,8 @@
 """Three servers with the shipped controller, two hypervisors and a storage host."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
-
-from typing_extensions import override
+from typing import override
 
 from oned.agent.protocol import Token
 from oned.api.dispatcher import Dispatcher

@@ -1,7 +1,5 @@
 """Does what the manual tells an administrator to do when a zone waits, or is out."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import xml.etree.ElementTree as ET

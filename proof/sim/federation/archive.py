@@ -1,7 +1,5 @@
 """Stands in for the archive and its reader: a standby's leader reads its primary's ledger."""
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from collections.abc import Sequence
@@ -9,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from oned.agent.protocol import Query, Result
-from oned.errors import OnedError, Rejected
+from oned.base.errors import OnedError, Rejected
 from oned.model import standby
 from oned.model.calls.failures import Failure
 from oned.model.tables import entry

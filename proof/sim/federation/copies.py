@@ -1,7 +1,5 @@
 """The first content of a restored zone or a standby, made by the decisions of ``onedb restore``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, cast

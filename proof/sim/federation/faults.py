@@ -1,7 +1,5 @@
 """Faults between zones, promotions, and the faults of a zone's servers."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """The tree of all records that masters have written, and each zone's way through it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The rules of a federation. They read the zones' committed tables, and never ask a server."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

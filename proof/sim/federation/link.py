@@ -1,7 +1,5 @@
 """Stands in for ``oned.federation.port``: the same messages, over simulated connections."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -13,7 +11,7 @@ import aiohttp
 import msgspec
 
 from oned.api.dispatcher import Dispatcher
-from oned.errors import ProposalError
+from oned.base.errors import ProposalError
 from oned.federation import Federation, joins
 from oned.federation.port.client import CONNECT_SECONDS
 from oned.model.activation import Phase

@@ -1,7 +1,5 @@
 """Zones are restored, leave, are expelled, replace their keys, and give way to their standbys."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

@@ -1,19 +1,17 @@
 """What lets users and zones in, and who owns what. The stored forms are read here, not by oned."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re
 from collections import defaultdict
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from oned.model import standby
 from proof.sim.federation.world import Server, ZoneWorld
 from proof.sim.machine import Machine
 
-_Login: TypeAlias = tuple[int, str, str]
+type _Login = tuple[int, str, str]
 """A user's ID and name, and a token; an empty one for the password."""
 
 _OWNED = (

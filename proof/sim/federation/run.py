@@ -1,7 +1,5 @@
 """One seed with three zones: joins, shared and local writes, promotions, restores and faults."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What faults and runs can do with three zones."""
 
-from __future__ import annotations
-
 import random
 from functools import partial
 from pathlib import Path

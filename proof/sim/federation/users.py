@@ -1,7 +1,5 @@
 """Clients that change users, tokens, groups and ACL rules through any zone, and own documents."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

@@ -1,11 +1,8 @@
 """A zone whose servers run the shipped ``Federation``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-
-from typing_extensions import override
+from typing import override
 
 from oned import controller
 from oned.api.dispatcher import Dispatcher

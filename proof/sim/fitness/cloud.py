@@ -4,8 +4,6 @@ One VM is to end in 30 days, the zone keeps old data for as long, and its hosts 
 any time, only one server lacks hosts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Sequence

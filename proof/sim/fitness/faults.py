@@ -1,7 +1,5 @@
 """Faults that leave a server alive, and last long enough for its probes to find them."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """One seed with impaired servers: even seeds take the scenarios in turn, odd ones are random."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What a zone must do about an impairment. Each scenario gets a new zone whose servers are fit."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import replace

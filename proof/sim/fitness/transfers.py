@@ -1,7 +1,5 @@
 """The rules of automatic transfers. The limits are the manual's, and not taken from the source."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from typing import NamedTuple

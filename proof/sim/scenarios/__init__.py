@@ -4,8 +4,6 @@ Each runs on a healed zone while the rules are checked, and the zone must conver
 come from the papers, or from a mutant (``proof.mutants``) that survived.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from proof.sim.scenarios import (

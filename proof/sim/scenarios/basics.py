@@ -1,7 +1,5 @@
 """Scenarios of elections, logs, disks and learners."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING

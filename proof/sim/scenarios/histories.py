@@ -1,7 +1,5 @@
 """Scenarios: servers that come back with data which is not, or no longer, the zone's."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.model.tables.entry import Change, Statement, encode

@@ -1,11 +1,7 @@
 """Scenarios: a deposed leader that does not know it yet serves no stale read."""
 
-from __future__ import annotations
-
 import random
-from typing import TYPE_CHECKING
-
-from typing_extensions import override
+from typing import TYPE_CHECKING, override
 
 from oned.raft.timing import Options
 from proof.sim.faults import DRIFT

@@ -1,10 +1,8 @@
 """Scenarios: truncated entries, old terms and refused changes must have no effect."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
-from oned.errors import ProposalError, Rejected
+from oned.base.errors import ProposalError, Rejected
 from oned.model.tables.entry import Change, Statement
 from oned.raft.types import Term
 from proof.sim.liveness import ELECTED, HANDED_OVER, STEPPED_DOWN, TIMEOUT

@@ -1,10 +1,8 @@
 """Scenarios: membership changes must not overlap (dissertation, 4.1 and its correction)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
-from oned.errors import ProposalError
+from oned.base.errors import ProposalError
 from oned.model.tables.entry import Change
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Role

@@ -1,7 +1,5 @@
 """Scenarios: a read must not be confirmed by a response that predates it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from proof.sim.liveness import ELECTED, TIMEOUT

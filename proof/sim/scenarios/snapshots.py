@@ -1,7 +1,5 @@
 """Scenarios: what installing a snapshot must keep, and what it must discard."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from proof.sim.liveness import STEPPED_DOWN, TIMEOUT

@@ -1,7 +1,5 @@
 """Scenarios: which unknown senders a server accepts, and which it ignores."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.model.tables.entry import Change, Statement, encode

@@ -1,7 +1,5 @@
 """A scenario for worlds that still have servers of two versions at their end."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.model.tables import levels

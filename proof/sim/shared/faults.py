@@ -1,7 +1,5 @@
 """Each fault of a server, in each scope. Those that destroy data spare a majority of the disks."""
 
-from __future__ import annotations
-
 import random
 from functools import partial
 

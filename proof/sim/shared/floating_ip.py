@@ -1,11 +1,8 @@
 """The network of a floating IP, with the shipped probe on simulated ARP and hooks."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
-
-from typing_extensions import override
+from typing import override
 
 from oned.fitness.floating_ip import ROUND_SECONDS, FloatingIpProbe, Roles, Round
 from oned.node import Node

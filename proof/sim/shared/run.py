@@ -1,7 +1,5 @@
 """One seed with shared faults: even seeds take the scenarios in turn, odd ones the faults."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from dataclasses import replace

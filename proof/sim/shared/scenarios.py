@@ -1,7 +1,5 @@
 """What a zone must do about shared faults. Each scenario gets a healthy zone under a ``Watch``."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """A trial whose zone has a floating IP, and is judged by its availability."""
 
-from __future__ import annotations
-
 from proof.availability import SYNC_SECONDS_MAX, WRITES_GO_ON, resume_seconds
 from proof.sim.shared.floating_ip import Lan
 from proof.sim.shared.watch import Watch

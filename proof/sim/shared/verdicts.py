@@ -1,11 +1,9 @@
 """Compares the list of problems with what a failover then really does."""
 
-from __future__ import annotations
-
 import random
 from functools import partial
 
-from oned.fitness.outlook import CRITICAL, standing
+from oned.fitness.problem_list import CRITICAL, standing
 from proof.availability import resume_seconds
 from proof.linearizability import Outcome
 from proof.sim import faults

@@ -1,12 +1,10 @@
 """Applies the rules of ``proof.availability`` to the true state of a world."""
 
-from __future__ import annotations
-
 import math
 
-from oned.fitness.outlook import NOTICE, standing
+from oned.fitness.problem_list import NOTICE, standing
 from oned.node import Node
-from proof.availability import PATIENCE_SECONDS, SYNC_SECONDS_MAX, Availability, majorities
+from proof.availability import MAX_WAIT_SECONDS, SYNC_SECONDS_MAX, Availability, majorities
 from proof.sim.clients import SimCaller
 from proof.sim.machine import Machine
 from proof.sim.network import CLIENTS
@@ -42,7 +40,7 @@ class Watch:
 
     def start(self) -> None:
         self.availability = Availability(lambda: self._world.agenda.now)
-        caller = SimCaller(self._world, SESSION, PATIENCE_SECONDS)
+        caller = SimCaller(self._world, SESSION, MAX_WAIT_SECONDS)
         self._writer = self._world.outside.create_task(self.availability.keep_writing(caller))
         self._look()
 

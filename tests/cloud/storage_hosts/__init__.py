@@ -10,8 +10,6 @@ It may also have ``VARIANTS``, settings with which its disks have other capabili
 ``TIMEOUT_SECONDS`` for each test.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import cache
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Hosts with a Ceph cluster."""
 
-from __future__ import annotations
-
 from posixpath import basename
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Hosts with nothing but their directories."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cloud.storage_hosts import RealPair, SimulatedPair

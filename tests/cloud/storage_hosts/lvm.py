@@ -1,7 +1,5 @@
 """Hosts that share a disk with volume groups."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The agent chooses a domain's firmware where libvirt is too old to read ``<firmware>``."""
 
-from __future__ import annotations
-
 import json
 from xml.etree import ElementTree as ET
 

@@ -1,7 +1,5 @@
 """Real LVM on loop devices, without the device mapper: several disks, and metadata that fills."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

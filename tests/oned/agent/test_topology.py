@@ -1,7 +1,5 @@
 """The host's use of VLANs and bonds, which not every kernel that runs the tests can create."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -3,8 +3,6 @@
 ``Database`` is the driver in the place of the node: the SQL, the tables and the server are real.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import sqlite3
@@ -17,11 +15,11 @@ import pytest
 
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import NotLeader, Rejected
 from oned.cli import programs
 from oned.cli.command import exit_code
-from oned.clock_and_rng import SYSTEM
 from oned.config import Config
-from oned.errors import NotLeader, Rejected
 from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, decode, encode
 from oned.raft.types import (

@@ -1,7 +1,5 @@
 """What one client may take: connections, memory, the event loop, documents."""
 
-from __future__ import annotations
-
 import asyncio
 import weakref
 import xmlrpc.client
@@ -17,8 +15,8 @@ from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.api.steps.request import Envelope
 from oned.api.xmlrpc import PIECE, write_success
+from oned.base.errors import NotLeader
 from oned.config.settings import DocumentQuotaSettings, XmlRpcSettings
-from oned.errors import NotLeader
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry
 from oned.model.tables import attributes

@@ -3,14 +3,12 @@
 Real servers hand over in ``processes/test_hand_over_by_call.py``.
 """
 
-from __future__ import annotations
-
 import time
 
 import pyone
 import pytest
 
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
 from oned.model.tables import kept_leader, zone_history
 from oned.model.tables.entry import Change
 from oned.raft.types import NO_SERVER, Configuration, Follower, Role, ServerId

@@ -14,7 +14,7 @@ import pytest
 from oned.api import server as server_module
 from oned.api.forwarding import NOT_RUN_HEADER, Forwarder
 from oned.api.server import ApiServer
-from oned.errors import NotLeader, OutcomeUnknown
+from oned.base.errors import NotLeader, OutcomeUnknown
 from oned.model.calls.registry import Registry
 from oned.model.tables import attributes
 from oned.raft.types import Configuration, ServerId

@@ -10,9 +10,9 @@ import pytest
 
 from oned.api import auditor
 from oned.api.server import ApiServer
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import NotLeader
 from oned.config.audit import AuditSettings
-from oned.errors import NotLeader
 from oned.model.access.callers import Caller
 from oned.model.audit import describing, rates, records, shares
 from oned.model.audit.records import RECORDS, Record

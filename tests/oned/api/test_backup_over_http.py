@@ -1,7 +1,5 @@
 """``GET /backup``: who gets one, one at a time, and a stream that was cut is seen as cut."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import http.client
@@ -15,8 +13,8 @@ import pytest
 from oned.api.channels import backups
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
+from oned.base.errors import StorageError
 from oned.cli.client import Client, ClientError
-from oned.errors import StorageError
 from oned.raft.types import Configuration, Index, Term
 from oned.storage.export import Export
 from oned.storage.snapshot import Header

@@ -13,7 +13,7 @@ from oned.api.forwarding import HOPS_HEADER, Forwarder
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.api.steps import route
-from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
+from oned.base.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
 from oned.model.tables.entry import Change
 from oned.model.zones import Zone
 from oned.raft.types import NO_SERVER, Configuration, Role, ServerId

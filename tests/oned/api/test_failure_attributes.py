@@ -1,7 +1,5 @@
 """A failed reply names the attribute or parameter that it is about, whatever the method."""
 
-from __future__ import annotations
-
 import xmlrpc.client
 from urllib.parse import unquote
 

@@ -10,7 +10,7 @@ import pytest
 from aiohttp import web
 
 from oned.api.server import ApiServer
-from oned.errors import Busy, NotLeader, OutcomeUnknown, Rejected
+from oned.base.errors import Busy, NotLeader, OutcomeUnknown, Rejected
 from oned.model.accounts.users import User
 from oned.model.calls.failures import NO_LEADER, Code, action_error, lost, transient
 from oned.model.calls.registry import Parameter, Registry, Type
@@ -180,7 +180,7 @@ async def test_a_password_that_changes_while_a_follower_catches_up_is_refused(
 
 
 async def test_a_login_that_cannot_wait_its_turn_is_transient(url, monkeypatch):
-    monkeypatch.setattr("oned.api.steps.authenticate.PATIENCE_SECONDS", 0.0)
+    monkeypatch.setattr("oned.api.steps.authenticate.MAX_WAIT_SECONDS", 0.0)
     wrong = call("one.system.version", session="oneadmin:guess-%d").replace
     kinds = [(await stated(url, wrong(b"%d", b"%d" % it)))[0] for it in range(20)]
     assert (kinds[0], "transient" in kinds) == ("refused", True)

@@ -17,7 +17,7 @@ from lab.slapd import BASE
 from lab.zonelab.zone import Zone
 from oned.api import ldap_logins
 from oned.api.logins.ldap.client import ldap3
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
 from oned.server.probes.identity_providers import Ldap
 
 pytestmark = [

@@ -3,7 +3,7 @@
 import pyone
 import pytest
 
-from oned.constants import LEVEL
+from oned.base.constants import LEVEL
 
 
 @pytest.fixture

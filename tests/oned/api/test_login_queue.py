@@ -16,8 +16,8 @@ from oned.api.logins.authenticator import NoUsers
 from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.api.logins.guesses import FREE, MEMORY_SECONDS, PAUSE_MAX_SECONDS, Guesses
 from oned.api.logins.login_queue import (
+    MAX_WAIT_SECONDS,
     NAMES_FREE,
-    PATIENCE_SECONDS,
     WAIT_MAX_SECONDS,
     WAIT_SECONDS,
     TooManyGuesses,
@@ -150,7 +150,7 @@ async def test_a_client_that_was_sent_away_goes_before_new_guesses(door, guesser
     assert (await door(RIGHT))[0] is None
     while not (await door(RIGHT))[0]:
         await asyncio.sleep(1)
-        assert now() - started < 2 * PATIENCE_SECONDS
+        assert now() - started < 2 * MAX_WAIT_SECONDS
     assert await door("user1:typo") == (False, 0)
 
 
@@ -164,7 +164,7 @@ async def test_a_cached_password_is_no_faster_from_the_guessers_address(door):
 
 async def test_a_forwarded_call_does_not_outwait_its_follower(door):
     await door.exhaust()
-    assert await door(RIGHT, patience=7) == (None, 7)
+    assert await door(RIGHT, max_wait=7) == (None, 7)
     assert await door(RIGHT, is_vouched=True) == (True, 0)
 
 

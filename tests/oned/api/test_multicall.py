@@ -62,7 +62,7 @@ async def test_each_call_has_its_own_session(server, one):
 
 
 async def test_guesses_count_as_if_they_came_alone(server, monkeypatch):
-    monkeypatch.setattr(authenticate, "PATIENCE_SECONDS", 0)
+    monkeypatch.setattr(authenticate, "MAX_WAIT_SECONDS", 0)
     guesses = [call("system.version", session=f"oneadmin:{it}") for it in range(100)]
     *_, [last] = await send(server, guesses)
     assert "oo many" in last[1]

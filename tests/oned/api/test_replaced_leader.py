@@ -18,7 +18,7 @@ from tests.oned.api.conftest import member  # type: ignore[import-not-found]
 
 pytestmark = pytest.mark.integration
 
-PATIENCE_SECONDS = 30
+MAX_WAIT_SECONDS = 30
 """Far less than the timeout of a slow call, which these are."""
 
 
@@ -64,7 +64,7 @@ async def call(servers, database, config, monkeypatch):
     leader = Leader(Services(database, config), forwarder)
 
     async def forward(body):
-        async with asyncio.timeout(PATIENCE_SECONDS), forwarder.turn(2, database.term):
+        async with asyncio.timeout(MAX_WAIT_SECONDS), forwarder.turn(2, database.term):
             endpoint = await leader.endpoint(0)
             return await leader.forward(endpoint, body, hops=0, writes=True, is_slow=True)
 

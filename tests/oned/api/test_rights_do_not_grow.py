@@ -18,9 +18,9 @@ import pytest
 from oned.api import listings
 from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.api.services import Services
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
+from oned.base.errors import ProposalError
 from oned.config import Config
-from oned.errors import ProposalError
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Type
 from oned.model.common.lists import Listing
@@ -115,7 +115,7 @@ class World:
                 self.services.call(name, caller, Current(self.services)), *arguments
             )
             return listings.read(answer, self.database) if isinstance(answer, Listing) else answer
-        except (Failure, ProposalError):
+        except Failure, ProposalError:
             return None
 
     def learn(self, answer) -> None:

@@ -7,7 +7,7 @@ import pytest
 from oned.api.logins import authenticator as auth
 from oned.api.logins.authenticator import Authenticator
 from oned.api.logins.cipher_tokens import open_cipher_token, seal_cipher_token
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
 from oned.model.accounts import passwords, users
 from oned.model.accounts.users import User
 from oned.model.tables.entry import Change

@@ -1,7 +1,5 @@
 """The fast path for plain requests answers as aiohttp does, and passes all others on to it."""
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 import io

@@ -1,7 +1,5 @@
 """Without a named front-end, commands call this machine's server with the right protocol."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.cli.credentials import DEFAULT_ENDPOINT

@@ -5,10 +5,10 @@ import os
 
 import pytest
 
+from oned.base.errors import OnedError
 from oned.cli import settings
 from oned.cli.command import print_next_step
 from oned.cli.programs.onezone import audit
-from oned.errors import OnedError
 from oned.model.calls import failures
 from tests.oned.api.conftest import config, database, server, sources, typed
 

@@ -1,7 +1,5 @@
 """``onedb`` on files: what it prints, and its exit codes."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import json
@@ -12,9 +10,9 @@ from contextlib import closing
 
 import pytest
 
+from oned.base.constants import LEVEL
 from oned.cli.command import exit_code
 from oned.cli.server.onedb import onedb
-from oned.constants import LEVEL
 from oned.model.federation.membership import Membership
 from oned.model.tables import attributes
 from oned.model.tables.entry import Change, Statement, encode

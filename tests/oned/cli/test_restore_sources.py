@@ -1,13 +1,11 @@
 """Which source of a restore is the newest, and when other servers are the better way."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest
 
+from oned.base.errors import StorageError
 from oned.cli.server.onedb.sources import Candidate, Kind, newest_first
-from oned.errors import StorageError
 from oned.raft.types import Member, ServerId
 from oned.server.survivors import Server, objection
 from oned.storage.archive.catalog import Name

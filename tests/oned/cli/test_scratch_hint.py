@@ -4,8 +4,8 @@ import errno
 
 import pytest
 
+from oned.base.errors import DatabaseFull
 from oned.cli.server.onedb.group import scratch_in
-from oned.errors import DatabaseFull
 
 
 @pytest.mark.parametrize("error", [DatabaseFull("disk is full"), OSError(errno.ENOSPC, "is full")])

@@ -1,15 +1,13 @@
 """What ``onezone serversync`` would write, and what it says when it cannot."""
 
-from __future__ import annotations
-
 import os
 
 import pytest
 
+from oned.base.errors import TemplateError
 from oned.cli.programs.onezone.commands import onezone
 from oned.cli.programs.onezone.shared_files import OWN, OWN_HA, File, changes, services
 from oned.config import default_text, parse_config
-from oned.errors import TemplateError
 from oned.template import with_attributes
 
 THEIRS = """\

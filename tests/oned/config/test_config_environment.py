@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from oned.base.errors import ConfigError
 from oned.config import Config, load_environment
-from oned.errors import ConfigError
 
 
 def test_defaults_follow_the_host_name_and_the_ports(monkeypatch):

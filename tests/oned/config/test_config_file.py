@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from oned.base.errors import ConfigError
 from oned.config import (
     AUTO,
     SOLO,
@@ -20,7 +21,6 @@ from oned.config import (
 )
 from oned.config.reader import MAXIMUM_SIZE
 from oned.config.settings import METADATA, Group
-from oned.errors import ConfigError
 from oned.template import Template, Vector
 
 PATH = Path("/etc/one/oned.conf")

@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
+from oned.base.errors import ConfigError
 from oned.config import ldap
-from oned.errors import ConfigError
 
 SERVER = "a:\n  :base: dc=example\n  :auth_method: :simple\n  :user: u\n  :password: hush\n"
 TLS = ":encryption:\n    :method: :start_tls\n    :tls_options:\n      "

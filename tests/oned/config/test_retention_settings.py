@@ -6,9 +6,9 @@ from operator import attrgetter
 import pytest
 from click.testing import CliRunner
 
+from oned.base.errors import ConfigError
 from oned.cli.server.main import oned
 from oned.config import default_text, parse_config, retention
-from oned.errors import ConfigError
 from oned.template.types import INT_MAX
 
 

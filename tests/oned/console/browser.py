@@ -1,7 +1,5 @@
 """A browser's requests to the console, without a browser."""
 
-from __future__ import annotations
-
 import itertools
 import time
 

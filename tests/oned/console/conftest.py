@@ -1,14 +1,12 @@
 """Servers with a console in front of one database, and users who are logged in."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import aiohttp
 import pytest
 
 from oned.api.server import ApiServer
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
 from oned.config.console import ConsoleSettings
 from oned.console.routes import Console
 from oned.transactions.feed import Feed

@@ -1,7 +1,5 @@
 """A provider on loopback that signs whatever a test wants, and redeems a code again and again."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import hashlib

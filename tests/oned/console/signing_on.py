@@ -1,7 +1,5 @@
 """Fixtures for single sign-on: a server with a provider, two mapped groups, and carol's browser."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

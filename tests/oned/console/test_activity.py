@@ -1,7 +1,5 @@
 """The console's history: audit records and failed tasks, as each user may see them."""
 
-from __future__ import annotations
-
 import json
 import time
 

@@ -1,7 +1,5 @@
 """The console's forms for accounts, networks, security groups and templates, over HTTP."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import textwrap

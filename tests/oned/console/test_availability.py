@@ -1,7 +1,5 @@
 """Fencing and restart policies are set in forms, and views say which VMs would restart."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

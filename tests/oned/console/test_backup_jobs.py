@@ -1,7 +1,5 @@
 """Backup jobs are managed in forms, and a view says which VMs have no recent backup."""
 
-from __future__ import annotations
-
 import json
 import time
 from dataclasses import replace

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from oned.api.logins.cipher_tokens import seal_cipher_token
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
 from oned.model.accounts import users
 from oned.model.accounts.users import NEVER
 from oned.model.tables.entry import Change

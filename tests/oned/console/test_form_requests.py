@@ -1,7 +1,5 @@
 """Repeated previews and submits do not multiply the server's work."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

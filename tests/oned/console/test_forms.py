@@ -1,12 +1,10 @@
 """The console's forms over HTTP: dry runs, refusals, and submits that are sent again."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time
 
-from oned.errors import OutcomeUnknown
+from oned.base.errors import OutcomeUnknown
 from oned.resources.accounts import receipts
 from tests.oned.console.browser import describe, new_key, submit
 

@@ -1,7 +1,5 @@
 """The hardware that an installation chooses for its system, and the forms that change it."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.resources.hosts.model import MONITORED, Host

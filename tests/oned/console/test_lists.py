@@ -1,7 +1,5 @@
 """The console's lists over HTTP: their order, their parts, and what a tenant gets of them."""
 
-from __future__ import annotations
-
 import json
 import random
 

@@ -1,7 +1,5 @@
 """The console's logins and its guards against other sites, over HTTP."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

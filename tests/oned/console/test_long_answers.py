@@ -1,7 +1,5 @@
 """No answer to a form's field, and no stored text that a form shows, takes a server long."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

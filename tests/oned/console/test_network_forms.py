@@ -1,7 +1,5 @@
 """The forms of a network take a prefix, and check range, mask and gateway together."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.oned.console.browser import describe, submit

@@ -1,13 +1,11 @@
 """No form of the registry undoes what was changed while it was open."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest
 
+from oned.base.errors import NotLeader
 from oned.console.forms.base import FORMS, Form
-from oned.errors import NotLeader
 from tests.oned.console.browser import describe, submit
 from tests.oned.console.stock import add_image
 

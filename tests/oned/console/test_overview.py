@@ -1,7 +1,5 @@
 """The first page's sums and warnings, and what Flush foresees."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Logs, tasks and Activity have plain words for every kind of work, and for changes."""
 
-from __future__ import annotations
-
 from typing import get_args, get_type_hints
 
 import pytest

@@ -1,7 +1,5 @@
 """The power actions say what they keep, what they delete, and when they force a guest off."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Open pages share a small part of a core, and busy views do not hold up quiet ones."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """What a refused sign-on tells the administrator, the required claim, and unusual tokens."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

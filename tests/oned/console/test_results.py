@@ -1,7 +1,5 @@
 """A form's result: whose keys a VM gets, what reaches it, and who owns what it uses."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

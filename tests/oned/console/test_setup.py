@@ -1,7 +1,5 @@
 """The forms and views for datastores, members, owners and private networks, over HTTP."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.console.forms import datastores

@@ -1,7 +1,5 @@
 """Share says who can use an object, shares what it needs, and closes a network."""
 
-from __future__ import annotations
-
 import json
 from unittest.mock import AsyncMock
 

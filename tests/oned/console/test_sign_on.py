@@ -1,7 +1,5 @@
 """Single sign-on over HTTP, with a provider that can lie."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

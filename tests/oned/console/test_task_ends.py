@@ -1,7 +1,5 @@
 """Each task has an end, in Activity and for the notice of its form. The tests answer for hosts."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.controller.maintainer import Maintainer

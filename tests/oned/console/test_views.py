@@ -1,7 +1,5 @@
 """What the console concludes from reports, samples and row changes."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from lxml import etree

@@ -1,7 +1,5 @@
 """The forms of VMs over HTTP: what they ask, and the VM that results."""
 
-from __future__ import annotations
-
 import base64
 from datetime import UTC, datetime
 

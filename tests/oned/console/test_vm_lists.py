@@ -1,7 +1,5 @@
 """VMs are found by ID, address, label and use, migrated together, and shared."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.console.vm_usage import VmUsage

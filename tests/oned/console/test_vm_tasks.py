@@ -1,7 +1,5 @@
 """The forms that install, close, boot and copy a VM, over HTTP."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.oned.console.browser import describe, submit

@@ -3,8 +3,6 @@
 The browser tests check the same of every page, and of each dialog as it opens.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from oned.console.submits import FORMS

@@ -1,7 +1,5 @@
 """What needs no host. The SSH driver meets a real one in tests/cloud/test_ssh_driver.py."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -9,7 +9,7 @@ from oned.agent import agent
 from oned.agent.execution import group_locks
 from oned.agent.execution.action import Action
 from oned.agent.protocol.group_locks import WAITING
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
 from oned.controller.drivers.interface import Silent
 from oned.controller.group_locks import GroupLocks
 from oned.controller.links import Links

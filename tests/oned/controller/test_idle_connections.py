@@ -42,7 +42,7 @@ async def seconds_until_lost(directory, address, fault, config=""):
     try:
         async with asyncio.timeout(15):
             await anext(reports)
-    except (Unreachable, TimeoutError):
+    except Unreachable, TimeoutError:
         return now() - began
     finally:
         leader.close()

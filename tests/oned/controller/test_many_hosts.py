@@ -8,13 +8,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from oned.base.errors import Busy
 from oned.controller import host_fencing, links, monitor, pace
 from oned.controller.batcher import Batcher
 from oned.controller.drivers import dummy
 from oned.controller.drivers.interface import Silent
 from oned.controller.firewalls import Firewalls
 from oned.controller.tasks import Tasks
-from oned.errors import Busy
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.hosts import findings, inventory, reports

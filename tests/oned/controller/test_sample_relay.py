@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
 from oned.config import Config
 from oned.controller import sample_relay
 from oned.model.observed import Observed

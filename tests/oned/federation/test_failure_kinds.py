@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from oned.errors import Busy, OutcomeUnknown
+from oned.base.errors import Busy, OutcomeUnknown
 from oned.federation.master import Master
 from oned.model.federation.messages import Failed
 from tests.oned.federation.scenarios import scenario

@@ -12,7 +12,7 @@ from contextlib import suppress
 import msgspec
 import pytest
 
-from oned.errors import ProposalError
+from oned.base.errors import ProposalError
 from oned.model.calls.failures import Failure
 from oned.model.federation import log
 from oned.resources.federation import copying, joining, promotion, serving, status, welcoming

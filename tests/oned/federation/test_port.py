@@ -1,7 +1,5 @@
 """The federation's port, with real TLS on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import AsyncExitStack
 

@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 
 from oned import fsck
+from oned.base.errors import ProposalError
 from oned.controller.drivers.dummy import DummyConnection
 from oned.controller.markets import Markets
 from oned.controller.tasks import Tasks
-from oned.errors import ProposalError
 from oned.model.calls.failures import Failure
 from oned.model.federation.messages import Forward
 from oned.model.tables import orders

@@ -1,7 +1,5 @@
 """A provider's users in a slave zone."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 

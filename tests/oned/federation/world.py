@@ -22,11 +22,11 @@ from oned.api.dispatcher import Dispatcher
 from oned.api.forwarding import Forwarder
 from oned.api.services import Services
 from oned.api.steps.request import Envelope
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
+from oned.base.errors import NotLeader, OutcomeUnknown, ProposalError, Rejected
 from oned.config import Config
 from oned.controller.data_migrations import DataMigrator
 from oned.controller.tasks import Tasks
-from oned.errors import NotLeader, OutcomeUnknown, ProposalError, Rejected
 from oned.federation import Federation, joins
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.failures import Failure, action_error

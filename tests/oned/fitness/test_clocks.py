@@ -2,7 +2,7 @@
 
 import pytest
 
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
 from oned.fitness.clocks import ZoneClock
 from oned.fitness.impairments import impairing
 

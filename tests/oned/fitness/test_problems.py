@@ -7,7 +7,7 @@ import pytest
 
 from lab.history import ROOT
 from oned.console.problems import GENERAL_RUNBOOK
-from oned.fitness import conditions, impairments, outlook, problems
+from oned.fitness import conditions, impairments, problem_list, problems
 from oned.fitness.impairments import Severity
 from oned.fitness.overview import Overview, Server, State
 from oned.node.fitness.assessment import Assessment
@@ -88,7 +88,9 @@ def test_the_zones_problem_is_listed_once_also_under_a_leader_of_release_0_5():
         )
         for server in bare[1:]
     ]
-    listed = outlook.standing(Overview("s0", tuple(bare)), Overview("s1", (bare[0], *upgraded)))
+    listed = problem_list.standing(
+        Overview("s0", tuple(bare)), Overview("s1", (bare[0], *upgraded))
+    )
     assert [concern.text for concern in listed] == ["s1 is off", "s2 is off", "Disabled"]
 
 

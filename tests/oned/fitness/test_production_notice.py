@@ -1,6 +1,6 @@
 """What the servers report as lacking becomes one notice."""
 
-from oned.fitness import outlook, problems, production
+from oned.fitness import problem_list, problems, production
 from oned.fitness.impairments import CLEARTEXT
 from oned.fitness.overview import Overview, Server, Shown, State
 
@@ -32,7 +32,9 @@ def zone(*findings_by_server, cleartext=()):
 
 
 def test_servers_that_differ_or_run_0_6_cause_one_notice_with_one_step():
-    (notice,) = outlook.standing(zone([UNSEALED_OF_0_6], [RETENTION, LOCAL], [RETENTION, HTTP]))
+    (notice,) = problem_list.standing(
+        zone([UNSEALED_OF_0_6], [RETENTION, LOCAL], [RETENTION, HTTP])
+    )
     assert (notice.name, notice.severity, notice.failover) == ("not_production", "notice", False)
     assert notice.text == (
         "The zone is not ready for production: the API accepts plain HTTP; not every server seals"
@@ -42,27 +44,27 @@ def test_servers_that_differ_or_run_0_6_cause_one_notice_with_one_step():
 
 
 def test_a_zone_of_0_6_is_told_the_commands_that_it_has():
-    (notice,) = outlook.standing(zone([UNSEALED_OF_0_6, CONVERTING], [], []))
+    (notice,) = problem_list.standing(zone([UNSEALED_OF_0_6, CONVERTING], [], []))
     assert "still being converted" in notice.text
     assert notice.remedy == f"{production.AWAIT_CONVERSION} {problems.UNSEALED.remedy}"
 
 
 def test_plain_requests_are_part_of_the_notice_and_still_concern_a_failover():
     view = zone([HTTP], [HTTP], [HTTP], cleartext=("s1", "s2"))
-    (notice,) = outlook.standing(view)
+    (notice,) = problem_list.standing(view)
     assert notice.text.endswith("plain HTTP, which other machines have lately sent to s1, s2")
     assert notice.failover
-    lacks = production.lacks(outlook.gather(view))
+    lacks = production.lacks(problem_list.gather(view))
     assert [(lack.name, lack.server) for lack in lacks] == [
         *(("plain_http", ""), ("cleartext", "s1"), ("cleartext", "s2"))
     ]
 
 
 def test_plain_requests_to_a_server_of_0_6_are_not_lost():
-    listed = outlook.standing(zone([UNSEALED_OF_0_6], [], [], cleartext=("s0",)))
+    listed = problem_list.standing(zone([UNSEALED_OF_0_6], [], [], cleartext=("s0",)))
     assert [concern.name for concern in listed] == ["cleartext", "not_production"]
 
 
 def test_a_production_zone_lists_only_what_a_person_must_do():
-    listed = outlook.standing(zone([KEY, LOCAL], [LOCAL], [LOCAL]))
+    listed = problem_list.standing(zone([KEY, LOCAL], [LOCAL], [LOCAL]))
     assert [concern.name for concern in listed] == ["backups_local", "recovery_key"]

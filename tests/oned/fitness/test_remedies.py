@@ -1,7 +1,5 @@
 """Advice fits each platform, and names only commands and fields that exist there."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -11,15 +9,15 @@ import pytest
 import yaml
 from lxml import etree
 
-from oned import advice
-from oned.advice import KUBERNETES, LOCAL, PACKAGE, Advice, Installation
+from oned.base import advice
+from oned.base.advice import KUBERNETES, LOCAL, PACKAGE, Advice, Installation
+from oned.base.errors import ConfigError
 from oned.cli.programs.onezone import survey
 from oned.cli.settings import settings
 from oned.config import DEFAULT_PATH, Config, load_environment
 from oned.config.installation import installation_of
 from oned.controller.drivers.ssh import advice as ssh
-from oned.errors import ConfigError
-from oned.fitness import outlook, problems, remedies
+from oned.fitness import problem_list, problems, remedies
 from oned.fitness.overview import Overview, Server, State
 from oned.net.pki.validation import reissue_advice
 from oned.node.fitness.assessment import Assessment
@@ -177,9 +175,9 @@ def test_a_client_fits_its_advice_to_the_first_server_that_says_how_it_is_instal
     former = etree.fromstring(overview_xml(view("s0", TRIAL)))
     former.remove(former.find("INSTALLATION"))
     current = etree.fromstring(overview_xml(view("s1", TRIAL)))
-    down, _ = outlook.standing(survey._overview(former))
+    down, _ = problem_list.standing(survey._overview(former))
     assert down.remedy == problems.UNREACHABLE.remedy
-    down, _ = outlook.standing(survey._overview(former), survey._overview(current))
+    down, _ = problem_list.standing(survey._overview(former), survey._overview(current))
     assert down.remedy == (
         "Start it with 'oned zone up --dir /tmp/zone'. If it runs, read /tmp/zone/s2/oned.log."
     )

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from oned.api.logins.cipher_tokens import seconds_left
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
 from oned.fitness.clocks import Memory, ZoneClock
 from oned.fitness.impairments import impairing
 from oned.fitness.zone_time import Belief

@@ -5,7 +5,7 @@ from ipaddress import ip_address, ip_interface
 
 import pytest
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 from oned.leader_hooks import addresses, neighbours
 from oned.leader_hooks.addresses import (
     Floating,

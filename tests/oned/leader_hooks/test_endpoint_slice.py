@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from oned.errors import HookError
+from oned.base.errors import HookError
 from oned.leader_hooks.endpoint_slice import (
     LEADER_ANNOTATION,
     TERM_ANNOTATION,

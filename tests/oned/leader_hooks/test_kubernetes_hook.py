@@ -11,8 +11,8 @@ import pytest
 import structlog
 from aiohttp import web
 
+from oned.base.errors import ConfigError
 from oned.config import Environment
-from oned.errors import ConfigError
 from oned.leader_hooks import kubernetes
 from oned.leader_hooks.endpoint_slice import LEADER_ANNOTATION, TERM_ANNOTATION
 from oned.leader_hooks.kubernetes import KubernetesHook

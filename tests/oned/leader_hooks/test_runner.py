@@ -8,9 +8,9 @@ import pytest
 import structlog
 import uvloop
 
-from oned import private
+from oned.base import private
+from oned.base.errors import ConfigError, HookError
 from oned.config import Environment, HookSettings
-from oned.errors import ConfigError, HookError
 from oned.leader_hooks import process
 from oned.leader_hooks import runner as runner_module
 from oned.leader_hooks.process import OUTPUT_BYTES, execute
@@ -62,7 +62,7 @@ async def made(var):
             Environment("zone-0", "http://zone-0:2633/RPC2", "zone-0:2635", "http://z", var=var),
             lambda: 7,
             report=outcomes,
-            **({"patience_seconds": 0.2, "retry": Backoff(0.02, 0.1)} | options),
+            **({"max_wait_seconds": 0.2, "retry": Backoff(0.02, 0.1)} | options),
         )
         runners.append(runner)
         return runner, outcomes
@@ -116,7 +116,7 @@ async def test_a_hook_is_told_who_and_why(made, var):
 async def test_hooks_run_in_order(made, var):
     leader = script(var, "up", f"echo x > {var}/begun; sleep 0.1; echo up $ONED_TERM >> {var}/log")
     follower = script(var, "down", f"echo down $ONED_TERM >> {var}/log")
-    runner, outcomes = made(leader, follower, patience_seconds=5)
+    runner, outcomes = made(leader, follower, max_wait_seconds=5)
     runner.became_leader(3)
     await until_exists(var / "begun")
     runner.became_follower(4)
@@ -130,7 +130,7 @@ async def test_hooks_run_in_order(made, var):
 async def test_the_newest_wins_over_those_that_wait(made, var):
     leader = script(var, "up", f"echo up $ONED_TERM >> {var}/log; sleep 0.1")
     follower = script(var, "down", f"echo down $ONED_TERM >> {var}/log")
-    runner, outcomes = made(leader, follower, patience_seconds=5)
+    runner, outcomes = made(leader, follower, max_wait_seconds=5)
     runner.became_leader(1)
     await until_exists(var / "log")
     runner.became_follower(2)
@@ -176,7 +176,7 @@ async def test_retrying_ends_with_the_role(made, var):
     leader = script(var, "bad", f"echo x >> {var}/tries; exit 3")
     follower = script(var, "down", "true")
     # What runs as the role ends is let finish, so that it fails like the others.
-    runner, outcomes = made(leader, follower, patience_seconds=5, retry=Backoff(0.02, 0.02))
+    runner, outcomes = made(leader, follower, max_wait_seconds=5, retry=Backoff(0.02, 0.02))
     runner.became_leader(1)
     assert await outcomes.next() == ("leader", "failed")
     assert await outcomes.next() == ("leader", "failed")

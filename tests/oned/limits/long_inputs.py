@@ -13,8 +13,8 @@ from itertools import zip_longest
 from unittest.mock import patch
 
 from oned.api.xmlrpc import LIMITS
+from oned.base.errors import TemplateError
 from oned.config import parse_config
-from oned.errors import TemplateError
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Type
 from oned.model.calls.slices import Paced
@@ -165,7 +165,7 @@ class Example:
         arguments[at] = _with(arguments[at].read(), path, value) if path else value
         try:
             answer = self._zone.call(self.name, *arguments)
-        except (Failure, TemplateError):
+        except Failure, TemplateError:
             return
         noun, verb = self.name.split(".")
         oid = answer if verb in ("allocate", "clone") else self._arguments[0]

@@ -69,7 +69,7 @@ class Zone:
         assert not self._server.has_ended(), self._log.read_text()
         try:
             return self.admin("zone.info", 0) and self.admin("acl.info")
-        except (OSError, Refused):
+        except OSError, Refused:
             return False
 
     def _note(self, subject):

@@ -3,8 +3,6 @@
 If this fails after a page or a heading was renamed, correct the citation in the named file.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

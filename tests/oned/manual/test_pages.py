@@ -1,7 +1,5 @@
 """Pages are found, parsed and laid out, and ``onezone manual`` prints them without a zone."""
 
-from __future__ import annotations
-
 import pytest
 from click.testing import CliRunner
 

@@ -29,7 +29,9 @@ def test_exactly_the_changed_attributes_are_named(tags, tail):
 
     def body(state, templates):
         head = f"<PATH><![CDATA[<TEMPLATE>]]></PATH><STATE>{state}</STATE>"
-        return f"<VM>{head}{''.join(map(Template.to_xml, templates, tags))}{tail}</VM>"
+        return (
+            f"<VM>{head}{''.join(map(Template.to_xml, templates, tags, strict=False))}{tail}</VM>"
+        )
 
     for _ in range(400):
         old = [edited(rng, Template(), rng.choice((0, 1, 2, 12, 20))) for _ in tags]

@@ -1,7 +1,5 @@
 """Where others reach a server that was not told its endpoint."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.config import load_environment, parse_config

@@ -1,12 +1,10 @@
 """Root follows a symbolic link of the server's user only to that user's own files."""
 
-from __future__ import annotations
-
 import os
 
 import pytest
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki.files import PRIVATE, read_file, write
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")

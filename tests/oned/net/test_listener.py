@@ -1,7 +1,5 @@
 """One port serves TLS, plain HTTP or both, and tells who sends requests in the clear."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from cryptography import x509
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net import pki, tls
 from oned.net.pki import issuing
 

@@ -26,7 +26,7 @@ class Dns:
 
 
 async def test_new_answer_wins_and_the_last_one_outlives_a_failure(monkeypatch):
-    monkeypatch.setattr(resolver, "PATIENCE_SECONDS", 60)
+    monkeypatch.setattr(resolver, "MAX_WAIT_SECONDS", 60)
     names = Resolver(2, dns := Dns())
     assert await names.resolve("a") == Resolved(("127.0.0.2",))
     dns.address = ""

@@ -1,7 +1,5 @@
 """The zone's SSH key, and how another server takes it over."""
 
-from __future__ import annotations
-
 import subprocess
 
 from oned.net.pki import ssh

@@ -1,7 +1,5 @@
 """What the kernel tells about a peer that does not read, and about one that is cut off."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import time

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net import pki, tls
 from oned.net.pki import issuing
 from tests.oned.net.handshakes import shake

@@ -6,7 +6,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 
 from oned.agent.trust import client_context
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net import pki, tls
 from oned.net.pki.files import key_pem, load_key
 

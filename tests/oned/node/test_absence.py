@@ -1,7 +1,5 @@
 """A zone that lost its majority says so in the log of those who are left."""
 
-from __future__ import annotations
-
 import pytest
 from structlog.testing import capture_logs
 

@@ -1,7 +1,5 @@
 """Real nodes and files whose disk fails: who resigns, what callers are told, and the way back."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import threading
@@ -10,7 +8,7 @@ from itertools import groupby, pairwise
 
 import pytest
 
-from oned.errors import (
+from oned.base.errors import (
     DatabaseDamaged,
     DatabaseFailed,
     NewerRelease,
@@ -19,7 +17,7 @@ from oned.errors import (
     OutcomeUnknown,
     ProposalError,
 )
-from oned.fitness.stalls import PATIENCE_SECONDS
+from oned.fitness.stalls import MAX_WAIT_SECONDS
 from oned.model.tables.entry import Change, Statement
 from oned.node import Node
 from oned.raft.types import Role
@@ -110,7 +108,7 @@ async def test_leader_whose_disk_is_stuck_resigns_within_two_seconds_and_then_fo
             started = time.monotonic()
             with pytest.raises(OutcomeUnknown):
                 await propose(old, "unknown")
-            assert PATIENCE_SECONDS <= time.monotonic() - started < 2.0
+            assert MAX_WAIT_SECONDS <= time.monotonic() - started < 2.0
             assert old.database == "stuck"
             new = await zone.leader()
             assert new is not old

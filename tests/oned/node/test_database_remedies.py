@@ -2,7 +2,13 @@
 
 import pytest
 
-from oned.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, ForeignDatabase, Superseded
+from oned.base.errors import (
+    DatabaseDamaged,
+    DatabaseFailed,
+    DatabaseFull,
+    ForeignDatabase,
+    Superseded,
+)
 from oned.node.server_status import ServerStatus
 
 ADVICE = {

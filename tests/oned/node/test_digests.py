@@ -1,7 +1,5 @@
 """Whose database differs: judged by a majority of all voters, and by nothing less."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

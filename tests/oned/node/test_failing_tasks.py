@@ -2,7 +2,7 @@
 
 import pytest
 
-from oned.errors import DatabaseFull
+from oned.base.errors import DatabaseFull
 from oned.node.fitness.watch import FitnessWatch
 from tests.oned.node.zone_of_nodes import running_zone, until
 

@@ -1,15 +1,13 @@
 """Whose word counts: decisions on what is said in greetings."""
 
-from __future__ import annotations
-
 import secrets
 import zlib
 from types import SimpleNamespace
 
 import pytest
 
-from oned.clock_and_rng import SYSTEM
-from oned.errors import ForeignDatabase, Superseded
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import ForeignDatabase, Superseded
 from oned.model.tables import zone_history
 from oned.node.lineage import Lineage, Refusal, has_diverged, is_rolled_back
 from oned.node.transport.codec import AppliedEntry, Hello, Holdings, Remembered

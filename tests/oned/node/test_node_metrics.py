@@ -1,7 +1,5 @@
 """What a node measures ends up in its server's registry, under names that dashboards know."""
 
-from __future__ import annotations
-
 from prometheus_client import CollectorRegistry
 
 from oned.node import Metrics

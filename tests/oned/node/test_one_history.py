@@ -1,13 +1,11 @@
 """A server whose data is not the zone's has no say in it, and is sent the zone's."""
 
-from __future__ import annotations
-
 import shutil
 import time
 
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.tables.entry import Change, Statement, encode
 from oned.node import Node
 from oned.raft.types import Configuration, Entry, Index, ServerId

@@ -9,7 +9,7 @@ from structlog.testing import capture_logs
 from oned.api.auditor import Auditor
 from oned.api.oidc_logins import RECORD_SIGN_ON, ProviderLogins
 from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
-from oned.errors import Busy, OutcomeUnknown
+from oned.base.errors import Busy, OutcomeUnknown
 from oned.model.audit.records import RECORDS
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.net.tcp import TcpState

@@ -1,13 +1,11 @@
 """What callers are told about changes and reads that a lost leadership left behind."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 
 import pytest
 
-from oned.errors import Busy, NotLeader, OutcomeUnknown, Rejected
+from oned.base.errors import Busy, NotLeader, OutcomeUnknown, Rejected
 from oned.node import pending_proposals, pending_reads
 from oned.node.pending_proposals import PendingProposals
 from oned.node.pending_reads import PendingReads
@@ -133,7 +131,7 @@ async def test_an_end_tells_everybody(proposals, reads):
 async def test_read_on_a_follower_goes_on_or_is_given_up(reads):
     questions = Reads(lambda: 0.5)
     first = reads.add_index_read(questions.join())
-    number = questions.sent(1.0, retry_seconds=0.1, patience_seconds=1.0)
+    number = questions.sent(1.0, retry_seconds=0.1, max_wait_seconds=1.0)
     second = reads.add_index_read(questions.join())
     questions.answer(number, Index(4))
     reads.release_index_reads(questions)

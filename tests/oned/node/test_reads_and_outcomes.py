@@ -1,14 +1,12 @@
 """Real servers: reads on followers are true, and no caller is told more than what is known."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 
 import aiohttp
 import pytest
 
-from oned.errors import NotLeader
+from oned.base.errors import NotLeader
 from oned.node import pending_proposals
 from oned.raft.types import Role
 from tests.oned.node.zone_of_nodes import until

@@ -1,13 +1,11 @@
 """The writer thread runs jobs in order, and the timer of steps is never late."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.node.database_jobs import DatabaseJobs
 from oned.node.server_status import ServerStatus
 from oned.node.steps import Steps

@@ -1,10 +1,8 @@
 """Whether a server takes part, and what it says of its database."""
 
-from __future__ import annotations
-
 import pytest
 
-from oned.errors import (
+from oned.base.errors import (
     DatabaseDamaged,
     DatabaseFailed,
     DatabaseFull,

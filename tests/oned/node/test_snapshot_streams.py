@@ -1,13 +1,11 @@
 """A server that is too far behind for the log: how its snapshot arrives."""
 
-from __future__ import annotations
-
 import gzip
 import random
 
 import pytest
 
-from oned.errors import NewerRelease
+from oned.base.errors import NewerRelease
 from oned.model.tables.entry import Change, Statement
 from oned.node.transport import snapshot_streams
 from oned.storage import snapshot

@@ -3,7 +3,7 @@
 import pytest
 from structlog.testing import capture_logs
 
-from oned.errors import DatabaseFull
+from oned.base.errors import DatabaseFull
 from oned.model.tables.entry import Change
 from oned.raft.leader_state import Ending
 from oned.raft.messages import AppendReply

@@ -1,7 +1,5 @@
 """A peer with another zone's certificate gets no further than the handshake, either way."""
 
-from __future__ import annotations
-
 import gc
 import ssl
 import weakref
@@ -10,7 +8,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net import pki, tls
 from oned.node.transport.sockets import AcceptedSocket
 from tests.oned.node.zone_of_nodes import attributes, running_zone, until

@@ -1,13 +1,11 @@
 """Real nodes, real files, real TLS: growth, loss of a leader, of a disk, and a long absence."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 
 import pytest
 
-from oned.errors import MembershipPending, NotLeader, Rejected
+from oned.base.errors import MembershipPending, NotLeader, Rejected
 from oned.model.tables.entry import Change
 from oned.raft.types import ServerId
 from tests.oned.node.zone_of_nodes import attributes, running_zone, until

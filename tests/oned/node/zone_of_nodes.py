@@ -1,7 +1,5 @@
 """A zone of real nodes in one process: real SQLite files, real TLS connections on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

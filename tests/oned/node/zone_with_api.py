@@ -1,7 +1,5 @@
 """A zone of real nodes, each with the public port in front of it, and a client that remembers."""
 
-from __future__ import annotations
-
 import itertools
 import xmlrpc.client
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Runs ``onedb`` on a local zone, and writes the documents that a restore must bring back."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A zone of real servers with VMs, whose clocks a test can set."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Local zones that are federated with the shipped commands."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

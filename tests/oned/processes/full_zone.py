@@ -1,7 +1,5 @@
 """A zone with objects of every kind, and the work that must go on while it is upgraded."""
 
-from __future__ import annotations
-
 import base64
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A zone of real processes, as `oned zone up` makes it, and clients that write to it."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os
@@ -79,7 +77,7 @@ class LocalZone:
         try:
             with urllib.request.urlopen(url, timeout=5) as answer:
                 return json.load(answer)
-        except (OSError, http.client.HTTPException):  # the latter when it dies as it answers
+        except OSError, http.client.HTTPException:  # the latter when it dies as it answers
             return None
 
     def leader(self, seconds: float = 20.0) -> dict:
@@ -149,7 +147,7 @@ class Writer(threading.Thread):
                 oid = client.document.allocate(f'NAME="{name}"\nPAYLOAD="{"x" * 200}"', 7)
                 self.acknowledged[int(oid)] = name
                 self.last_success = time.monotonic()
-            except (pyone.OneException, OSError, xmlrpc.client.Error):
+            except pyone.OneException, OSError, xmlrpc.client.Error:
                 turn += 1
                 self.stopping.wait(0.02)
             except Exception as error:  # noqa: BLE001 (what no client should ever see)

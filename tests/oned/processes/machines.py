@@ -1,7 +1,5 @@
 """Servers on machines of their own, and the commands that run there."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

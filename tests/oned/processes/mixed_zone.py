@@ -1,7 +1,5 @@
 """A zone of real processes whose servers run different releases."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

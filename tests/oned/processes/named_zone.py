@@ -1,7 +1,5 @@
 """Three real servers, each at its own loopback address, with a resolver that a test controls."""
 
-from __future__ import annotations
-
 import json
 import signal
 from pathlib import Path

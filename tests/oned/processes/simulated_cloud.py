@@ -1,7 +1,5 @@
 """A local zone with simulated hosts, and a shell for its commands."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from pathlib import Path

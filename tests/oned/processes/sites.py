@@ -1,7 +1,5 @@
 """A primary and its standby, each on a machine of its own."""
 
-from __future__ import annotations
-
 import sqlite3
 import urllib.request
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A backup waits for the key and the operator's deposit, which reach a pod late."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest

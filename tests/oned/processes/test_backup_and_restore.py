@@ -1,7 +1,5 @@
 """``onedb`` with real servers: a zone from a backup, and OpenNebula's procedure to add a server."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

@@ -1,7 +1,5 @@
 """A backup is proved by a server that is started on it; nothing of that is left."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Each feature that calls another server works in a zone of 0.5 and this release."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

@@ -4,8 +4,6 @@ Every call opens a new connection, and most go to a follower, which sends them o
 over another one. None may fail, not once, and nobody may stand for election.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import shutil

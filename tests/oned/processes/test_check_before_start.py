@@ -1,7 +1,5 @@
 """``oned check`` refuses what ``oned serve`` refuses, in the same words."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

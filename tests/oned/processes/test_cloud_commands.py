@@ -1,7 +1,5 @@
 """Commands of hosts, storage, networks and VMs, and pyone, on a real zone with dummy drivers."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """A command acts on the zone that its user means, or refuses. Two zones of one real server each."""
 
-from __future__ import annotations
-
 import base64
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A client whose connection leads to a server that leads no more goes on over that connection."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import signal

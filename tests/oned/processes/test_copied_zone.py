@@ -1,7 +1,5 @@
 """Copies of a zone beside their original, and in its place: real servers on loopback."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Followers tell a leader's dead machine from its frozen process, and from their own trouble."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import signal

@@ -4,8 +4,6 @@ The trouble is made inside a server's process by the library of ``proof.chaos``:
 system answers is what a bad disk makes it answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -66,7 +64,7 @@ def _allocate(zone: Zone, name: str, document: str) -> str:
         client.document.allocate(f'NAME="{document}"', 7)
     except pyone.OneException as error:
         return "unknown" if "Outcome unknown" in str(error) else "failed"
-    except (OSError, xmlrpc.client.Error):
+    except OSError, xmlrpc.client.Error:
         return "unknown"
     return "ok"
 

@@ -1,7 +1,5 @@
 """A primary without the recovery key writes an archive that only the key's holders read."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

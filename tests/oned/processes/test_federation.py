@@ -1,7 +1,5 @@
 """Two zones of one real server each, from the refusals of a join to an expulsion."""
 
-from __future__ import annotations
-
 import re
 import time
 import urllib.request

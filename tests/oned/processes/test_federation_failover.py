@@ -1,7 +1,5 @@
 """The two zones of ``oned demo --zones 2``, with three real servers each, lose their leaders."""
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 import sys

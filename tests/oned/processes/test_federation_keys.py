@@ -1,7 +1,5 @@
 """The manual's steps for a removed server's one_key and federation key, in a master and a slave."""
 
-from __future__ import annotations
-
 import secrets
 
 import pytest

@@ -1,7 +1,5 @@
 """Zones federate with data from release 0.3, from OpenNebula, and from their own backups."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
 import sys

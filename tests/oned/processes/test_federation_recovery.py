@@ -1,7 +1,5 @@
 """A federation of release 0.4 is upgraded, has its master restored, and loses the master's site."""
 
-from __future__ import annotations
-
 import shutil
 import urllib.request
 from contextlib import ExitStack
@@ -9,7 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from lab.history import RELEASES
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from oned.model.federation.membership import FEDERATION_LEVEL
 from onezone_operator.zone.codec import parse_report
 from tests.oned.processes.backups import managed

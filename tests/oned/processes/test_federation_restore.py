@@ -1,7 +1,5 @@
 """A real master and its slave are restored from their backups."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from functools import partial

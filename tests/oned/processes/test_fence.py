@@ -1,7 +1,5 @@
 """A server is fenced while clients write: it hands over and takes no part, and comes back."""
 
-from __future__ import annotations
-
 import threading
 import time
 import urllib.error

@@ -5,8 +5,6 @@ file on its own machine, and acts for the user from then on. Its configured serv
 until the first login only: afterwards it is the ENDPOINT of the zone.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import time
@@ -105,7 +103,7 @@ def until_first_page(fireedge: FireEdge, name: str, password: str) -> str:
         try:
             session = fireedge.log_in(name, password)
             fireedge.first_page(session)
-        except (LoginFailed, OSError):
+        except LoginFailed, OSError:
             if time.monotonic() > end:
                 raise
             time.sleep(0.05)

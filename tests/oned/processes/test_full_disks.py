@@ -3,8 +3,6 @@
 ``FULL_DISK_SECONDS`` says how long they stay full.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -3,8 +3,6 @@
 How long no write is acknowledged is measured, and nothing acknowledged is lost.
 """
 
-from __future__ import annotations
-
 import itertools
 import time
 

@@ -4,8 +4,6 @@ The requests are those that did on a former release. One zone serves all tests o
 to lead on, in the same term, after each of them.
 """
 
-from __future__ import annotations
-
 import resource
 import socket
 import time

@@ -1,7 +1,5 @@
 """Real servers whose leader limps or has a slow disk, under clients that call every server."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

@@ -4,8 +4,6 @@ A new leader takes a write each time, nothing acknowledged is lost, and at the e
 databases are equal row by row.
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 

@@ -1,7 +1,5 @@
 """Three real processes: what a scraper reads changes with what happens to them."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time

@@ -1,7 +1,5 @@
 """A lone server whose state directory has moved goes on by itself, unless that is a real copy."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Real servers: ``onedb restore`` takes the newest source, and ends with a zone that works."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

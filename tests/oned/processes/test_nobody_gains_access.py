@@ -1,7 +1,5 @@
 """What an attacker with an account tried on a released server, through the port of a real one."""
 
-from __future__ import annotations
-
 import http.client
 import re
 import socket

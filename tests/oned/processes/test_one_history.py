@@ -1,7 +1,5 @@
 """No data but the zone's: a member does not start alone, and comes back with the zone's content."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

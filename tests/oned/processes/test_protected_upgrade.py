@@ -1,7 +1,5 @@
 """After a 0.5 zone is upgraded and protected, backups and MySQL hold no credential."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Real servers: protected credentials in a federation, a standby, a restore and an import."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 from contextlib import ExitStack

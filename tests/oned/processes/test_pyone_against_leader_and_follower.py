@@ -1,7 +1,5 @@
 """OpenNebula's own Python client, unmodified, on a zone of real processes: any server will do."""
 
-from __future__ import annotations
-
 import time
 
 import pyone
@@ -79,7 +77,7 @@ def eventually_allowed(one, seconds: float = 5.0) -> int:
     while True:
         try:
             return one.document.allocate('NAME="notes"\nTEXT="one"', 50)
-        except (pyone.OneAuthenticationException, pyone.OneAuthorizationException):
+        except pyone.OneAuthenticationException, pyone.OneAuthorizationException:
             if time.monotonic() > end:
                 raise
             time.sleep(0.02)

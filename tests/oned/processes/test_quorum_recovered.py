@@ -4,8 +4,6 @@ The course is the operator's: all stop, each server carries the rebuild out befo
 founder leads alone, its name is taken out of the rebuild, the others join again one by one.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 

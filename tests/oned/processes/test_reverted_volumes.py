@@ -1,7 +1,5 @@
 """Three real servers whose volumes go back in time, with a stand-in for their EndpointSlice."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

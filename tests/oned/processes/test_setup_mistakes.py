@@ -1,7 +1,5 @@
 """After a usual mistake in OpenNebula's HA procedure, doing what the message says works."""
 
-from __future__ import annotations
-
 import re
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Real servers whose clocks are wrong together."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import time

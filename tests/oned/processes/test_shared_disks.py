@@ -1,7 +1,5 @@
 """Real servers with default timers, whose disks are slow or stuck together."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import xmlrpc.client

@@ -1,7 +1,5 @@
 """A letter that a disk has changed in a row is found, and the zone's content takes its place."""
 
-from __future__ import annotations
-
 import re
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A standby follows its primary's archive and takes over: real servers, and a directory."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from contextlib import ExitStack

@@ -2,8 +2,6 @@
 know no other server.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import math
@@ -85,7 +83,7 @@ def test_calls_on_old_and_new_connections_are_answered(tmp_path):
                     longest = max(longest, time.monotonic() - started)
                 fresh.close()
                 state = ask_state(leader)
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 # What began in time and is refused afterwards breaks no promise.
                 assert time.monotonic() - asked >= SERVED_SECONDS, "it stopped too early"
                 break

@@ -1,7 +1,5 @@
 """Who has a certificate of the zone's CA, and is no member, changes nothing at the peers' port."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import ssl

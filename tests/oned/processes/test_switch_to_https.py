@@ -1,7 +1,5 @@
 """A running zone changes its protocol as docs/how-to/tls.md says, and no call fails."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import ssl

@@ -1,7 +1,5 @@
 """Transfers of leadership between machines that have a floating IP."""
 
-from __future__ import annotations
-
 import http.client
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Releases 0.4 and 0.5 beside this one: in one zone, in a federation, and with a standby."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from contextlib import ExitStack

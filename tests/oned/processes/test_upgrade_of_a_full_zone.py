@@ -3,8 +3,6 @@
 Its hosts are dummies. ``test_upgrade_with_guests`` has real ones, whose orders it can hold.
 """
 
-from __future__ import annotations
-
 import shutil
 from xml.etree import ElementTree as ET
 

@@ -1,7 +1,5 @@
 """A zone goes to this release and back, server by server, while a client writes."""
 
-from __future__ import annotations
-
 import functools
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Zones with real guests and open orders are upgraded, and their backups are restored."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The commands of backups, and pyone, on a real zone with dummy drivers whose leader is killed."""
 
-from __future__ import annotations
-
 import re
 
 import pyone

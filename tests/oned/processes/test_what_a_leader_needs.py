@@ -1,7 +1,5 @@
 """Real servers, each with its own link to a switch, lose what a leader needs and get it back."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Real servers whose clocks jump. Nothing is deleted early, and nothing stays in the future."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import time

@@ -1,7 +1,5 @@
 """A zone that lost its majority goes on with the longest log; real servers, stopped and started."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

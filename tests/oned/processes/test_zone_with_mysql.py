@@ -1,7 +1,5 @@
 """Three real servers, each with a MariaDB of its own that is killed, stopped and comes back."""
 
-from __future__ import annotations
-
 import signal
 import time
 from contextlib import ExitStack, contextmanager

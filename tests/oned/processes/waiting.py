@@ -1,7 +1,5 @@
 """Runs a local zone, and waits for what its servers do."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator

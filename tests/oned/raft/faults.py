@@ -1,7 +1,5 @@
 """Random faults for a world of Raft cores."""
 
-from __future__ import annotations
-
 import random
 
 from oned.raft.types import Disk

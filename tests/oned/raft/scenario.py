@@ -43,8 +43,6 @@ messages arrive, only by command. Disks write at once unless ``slow`` says other
     state [s1], network
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

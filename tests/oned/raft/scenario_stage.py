@@ -1,7 +1,5 @@
 """A zone of shipped cores in which nothing happens by itself, and how it is shown."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from oned.raft.messages import (

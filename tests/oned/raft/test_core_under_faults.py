@@ -1,7 +1,5 @@
 """Whole histories: random faults first, then quiet, in which the zone must recover and agree."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """One server at a time, against the sections of the paper and the defects that others have had."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

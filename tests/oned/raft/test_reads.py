@@ -1,7 +1,5 @@
 """Reads on followers, and how old tables can be: never older than what is said."""
 
-from __future__ import annotations
-
 import random
 from bisect import bisect_right
 
@@ -245,7 +243,7 @@ def test_read_waits_for_a_question_that_was_put_after_it():
 def test_answered_read_waits_for_its_index_and_is_not_given_up():
     reads = make_reads()
     ticket = reads.join()
-    number = reads.sent(1.0, retry_seconds=0.1, patience_seconds=1.0)
+    number = reads.sent(1.0, retry_seconds=0.1, max_wait_seconds=1.0)
     late = reads.join()
     reads.answer(number, Index(5))
     reads.give_up()
@@ -258,7 +256,7 @@ def test_answered_read_waits_for_its_index_and_is_not_given_up():
 def test_read_after_those_that_were_given_up_begins_anew():
     reads = make_reads()
     first = reads.join()
-    reads.sent(1.0, retry_seconds=0.1, patience_seconds=0.25)
+    reads.sent(1.0, retry_seconds=0.1, max_wait_seconds=0.25)
     second = reads.join()
     assert reads.repeat(1.1, 0.1)
     assert not reads.repeat(1.25, 0.1)

@@ -3,8 +3,6 @@
 ``REWRITE=1 pytest tests/oned/raft/test_scenarios.py`` regenerates the transcripts: review the diff.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

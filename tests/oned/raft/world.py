@@ -4,8 +4,6 @@ The core under test is the shipped one; what is simulated is only what it leaves
 driver. After every event the promises of Raft are checked over all servers at once.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 

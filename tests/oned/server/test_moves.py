@@ -2,7 +2,7 @@
 
 import pytest
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 from oned.raft.types import Configuration, Member
 from oned.server.moves.plan import applied, plan
 

@@ -1,7 +1,5 @@
 """Which files a sealed backup takes, and how they arrive on another machine."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from contextlib import contextmanager
@@ -10,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from oned.base.errors import StorageError
 from oned.config import Config, environment_file, load_config, load_environment
 from oned.config.declarations import METADATA
-from oned.errors import StorageError
 from oned.net import pki
 from oned.server.sealing import adapting, collecting, deposits, installing
 from oned.server.sealing.layout import Layout
@@ -76,7 +74,7 @@ def test_every_path_among_the_settings_is_accounted_for():
             declared = field.metadata.get(METADATA)
             if hasattr(declared, "settings"):
                 yield from paths(declared.settings)
-            elif declared and "Path" in field.type:
+            elif declared and "Path" in str(field.type):
                 yield declared.name
 
     named = {"CERTIFICATE", "KEY", "CA", "CLIENT_SECRET_FILE", "CA_FILE", "TOKEN_FILE"}

@@ -1,13 +1,11 @@
 """Servers that write their log to one archive."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import count
 
 import pytest
 
-from oned.clock_and_rng import SYSTEM, Sources
+from oned.base.clock_and_rng import SYSTEM, Sources
 from oned.config.archive import ArchiveSettings
 from oned.model.tables import zone_history
 from oned.model.tables.entry import Change, Stamp, Statement, encode

@@ -1,14 +1,12 @@
 """The archive of the log, with real databases and a directory. Time is the test's."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest
 
+from oned.base.constants import CREDENTIAL_MIGRATIONS
+from oned.base.errors import ConfigError, StorageError
 from oned.config import parse_config
-from oned.constants import CREDENTIAL_MIGRATIONS
-from oned.errors import ConfigError, StorageError
 from oned.model.accounts import protection
 from oned.model.calls.data_migrations import PROGRESS, Progress
 from oned.model.tables import attributes

@@ -1,14 +1,12 @@
 """Backups of a database in use, and databases made from them, on real files."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import stat
 
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, ServerId, Term
 from oned.raft.writes import Write

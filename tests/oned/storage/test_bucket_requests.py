@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage.locations import place
 
 

@@ -9,7 +9,7 @@ import pytest
 from lxml import etree
 
 from oned import fsck
-from oned.errors import KeyMissing
+from oned.base.errors import KeyMissing
 from oned.fsck.content import Content
 from oned.model import standby
 from oned.model.accounts import protection, second_factors, stored_secrets

@@ -1,7 +1,5 @@
 """A database that does not hold what was written to it is never taken for one that does."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil
@@ -13,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from oned.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, StorageError
+from oned.base.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, StorageError
 from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, ServerId, Term
 from oned.raft.writes import Write

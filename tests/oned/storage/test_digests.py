@@ -1,7 +1,5 @@
 """Ranges cover all tables; their digests tell rows apart, and see a moment."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

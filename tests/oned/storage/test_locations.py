@@ -1,14 +1,12 @@
 """Where backups are kept on this machine; S3 is tried in tests/s3, on a real server."""
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path
 
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage import locations
 from oned.storage.locations import Bucket, Directory, place
 

@@ -1,12 +1,10 @@
 """What a server does with the schema that it finds in MySQL."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.raft.types import Configuration, Index, Term
 from oned.storage.mirror_plan import Local, Server, Task, decide
 from oned.storage.mirror_schema import Replica

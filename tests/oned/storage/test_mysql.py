@@ -1,7 +1,5 @@
 """The zone's tables in a real MariaDB: equal, once each, and one server's alone."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import signal
@@ -14,8 +12,8 @@ import pytest
 from lab import mariadb
 from lab.mariadb import PASSWORD, USER, MariaDB
 from lab.processes import wait_until
+from oned.base.errors import DatabaseFailed, StorageError
 from oned.config.settings import DatabaseSettings
-from oned.errors import DatabaseFailed, StorageError
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term

@@ -1,7 +1,5 @@
 """Servers that share one MariaDB and one oned.conf, as the pods of a OneZone do."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack, closing
 
 import pytest

@@ -1,14 +1,12 @@
 """The rows that a store keeps in memory are always those of its file."""
 
-from __future__ import annotations
-
 import random
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.tables import attributes
 from oned.model.tables.entry import Change, Statement, encode
 from oned.model.tables.table import BY_KEY

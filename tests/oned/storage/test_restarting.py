@@ -1,16 +1,14 @@
 """A standby starts again from a base of its primary's archive."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import StorageError
 from oned.config import Config
 from oned.config.archive import StandbySettings
-from oned.errors import StorageError
 from oned.model import standby as role
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User, stored_password

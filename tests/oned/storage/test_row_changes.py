@@ -1,7 +1,5 @@
 """What is told of the rows that somebody follows is what happens to them."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as some

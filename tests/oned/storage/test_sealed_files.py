@@ -1,7 +1,5 @@
 """Key files, and what a sealed file withstands."""
 
-from __future__ import annotations
-
 import io
 import random
 import subprocess
@@ -13,7 +11,7 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage.archive.catalog import Base, Name, Point
 from oned.storage.archive.files import Archive
 from oned.storage.sealed import backups

@@ -1,7 +1,5 @@
 """The database of one server, on a real SQLite file."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import shutil
@@ -9,7 +7,7 @@ import sqlite3
 
 import pytest
 
-from oned.errors import NewerRelease, StorageError
+from oned.base.errors import NewerRelease, StorageError
 from oned.model.tables.entry import Change, Statement, decode, encode
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, ServerId, Term
 from oned.raft.writes import Write

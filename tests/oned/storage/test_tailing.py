@@ -1,10 +1,8 @@
 """What a standby reads from its primary's archive."""
 
-from __future__ import annotations
-
 import pytest
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Entry, Index, Term
 from oned.storage import snapshot

@@ -3,7 +3,7 @@ import asyncio
 import aiohttp
 import pytest
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 from oned.telemetry.admin import CONNECTIONS_BY_ADDRESS, AdminServer
 from oned.telemetry.metrics import Metrics
 

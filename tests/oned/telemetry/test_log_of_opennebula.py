@@ -1,7 +1,5 @@
 """OpenNebula's log: its lines, its file, syslog and systemd's journal."""
 
-from __future__ import annotations
-
 import io
 import logging
 import os
@@ -16,7 +14,7 @@ import pytest
 import structlog
 
 import oned
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 from oned.telemetry import destinations, logs
 from oned.telemetry.destinations import LogFile
 from oned.telemetry.lines import Lines

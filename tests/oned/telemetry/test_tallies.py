@@ -1,7 +1,5 @@
 """A scrape cannot tell the cheap metrics from those of prometheus_client."""
 
-from __future__ import annotations
-
 import time
 
 import prometheus_client

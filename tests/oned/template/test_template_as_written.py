@@ -7,8 +7,8 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from oned import textfiles
-from oned.errors import TemplateError
+from oned.base import textfiles
+from oned.base.errors import TemplateError
 from oned.template import Attribute, Template, Vector
 
 CONTROLS = "\r\x7f\x85\x9b\u202e\u2066\ufeff"

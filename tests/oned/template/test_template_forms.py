@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from lxml import etree
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.template import Attribute, Template, Vector
 
 NAMES = st.text(string.ascii_letters + string.digits + "_", min_size=1, max_size=8)

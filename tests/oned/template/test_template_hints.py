@@ -1,12 +1,10 @@
 """A syntax error says what to type, and never repeats a value."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.resources.vms.attributes.requirements import expressions
 from oned.template import Template, ranks
 from oned.template.types import BadValue

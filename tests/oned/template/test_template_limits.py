@@ -2,7 +2,7 @@
 
 import pytest
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.template import Template
 from oned.template.attributes import NAME_LENGTH_MAX, NAMES_MAX
 from oned.template.markup import has_more_tags

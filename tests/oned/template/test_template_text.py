@@ -2,7 +2,7 @@
 
 import pytest
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.template import Template, Vector
 
 

@@ -5,7 +5,7 @@ import asyncio
 import pyone
 import pytest
 
-from oned.errors import Busy
+from oned.base.errors import Busy
 from oned.model.tables.rows import Key
 from oned.transactions import changes, reservations
 from oned.transactions.row_locks import NO_TICKET, Pending

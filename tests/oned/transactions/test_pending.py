@@ -1,7 +1,5 @@
 """The leader's own decisions are cancelled at any moment, also while they wait for a row."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

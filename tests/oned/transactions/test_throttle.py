@@ -1,7 +1,5 @@
 """Bulk writes wait while other users write."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pyone

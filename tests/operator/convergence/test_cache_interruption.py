@@ -4,8 +4,6 @@ Like ``test_interruption``, but with the operator's own cache in between, a few 
 behind.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import logging

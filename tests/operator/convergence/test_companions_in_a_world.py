@@ -1,7 +1,5 @@
 """spec.fireEdge and spec.oneFlow, as the operator drives them."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

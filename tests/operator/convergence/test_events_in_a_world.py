@@ -1,7 +1,5 @@
 """A flawless creation, scaling or rollout records no Warning, and trouble during one does."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

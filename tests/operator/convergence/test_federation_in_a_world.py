@@ -1,7 +1,5 @@
 """spec.federation: the objects that it adds, and a join as the operator drives it."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 

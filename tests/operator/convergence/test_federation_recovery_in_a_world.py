@@ -1,7 +1,5 @@
 """A federated OneZone is restored, has a standby, and returns after it was out."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The operator beside servers that hand over by themselves, as the daemon's own rules decide."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.operator.support.settling import LATE, grown, settle, watch, with_fitness

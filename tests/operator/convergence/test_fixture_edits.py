@@ -3,8 +3,6 @@
 FIXTURE_SEEDS=100:400 runs other seeds.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 

@@ -4,8 +4,6 @@ Each object must exist once, be as declared, and be gone in the end. Being kille
 being killed after the write before it, so only writes are counted.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections import Counter

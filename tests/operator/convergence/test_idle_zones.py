@@ -3,8 +3,6 @@
 No event wakes a zone here, so the polls alone must notice everything.
 """
 
-from __future__ import annotations
-
 import base64
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

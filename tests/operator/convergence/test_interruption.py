@@ -13,8 +13,6 @@ run has succeeded (``support.futures``). With ONEZONE_EVERY_CALL set, every call
 run is completed. ``pytest -s`` prints a line for each operation.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """Objects that outlive their OneZone are annotated against Argo CD's pruning."""
 
-from __future__ import annotations
-
 from tests.operator.support.convergence import converge
 from tests.operator.support.world import World
 

@@ -1,7 +1,5 @@
 """A server whose node is lost is replaced when that is safe, and its old volume is kept."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from datetime import timedelta

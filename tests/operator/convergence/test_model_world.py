@@ -5,8 +5,6 @@ removal or replacement costs the quorum, or a second zone is created. ``test_int
 killed operators.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from copy import deepcopy

@@ -3,8 +3,6 @@
 ``ONEZONE_HISTORIES=200 pytest …`` runs more seeds.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

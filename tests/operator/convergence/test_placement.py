@@ -1,7 +1,5 @@
 """No node or availability zone gets a majority, and no limit strands or restarts a server."""
 
-from __future__ import annotations
-
 import pytest
 
 from onezone_operator import naming

@@ -1,7 +1,5 @@
 """Labels, DNS, resources of Jobs and the Service's fields, set and unset in a running zone."""
 
-from __future__ import annotations
-
 import pytest
 
 from onezone_operator import naming

@@ -1,7 +1,5 @@
 """spec.profile with the real reconciler in a model world."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

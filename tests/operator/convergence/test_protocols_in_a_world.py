@@ -3,8 +3,6 @@
 The model itself refuses servers that cannot call each other, and calls with the wrong scheme.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import copy

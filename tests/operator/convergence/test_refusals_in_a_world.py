@@ -1,7 +1,5 @@
 """A refusal is visible and stays local, and a policy that rewrites images stalls nothing."""
 
-from __future__ import annotations
-
 import pickle
 
 import pytest

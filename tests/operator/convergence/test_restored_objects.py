@@ -1,7 +1,5 @@
 """Nothing is done again when a backup tool brings objects back without UID, owner and status."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import json

@@ -1,7 +1,5 @@
 """Sealed backups, and zones that return from them, with the real reconciler in a model world."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Refusals that only a whole reconciliation finds, and the standing of tasks and backups."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 

@@ -1,7 +1,5 @@
 """OneZoneTasks from start to finish. ``test_interruption`` covers killed operators."""
 
-from __future__ import annotations
-
 import json
 
 from onezone_operator import naming

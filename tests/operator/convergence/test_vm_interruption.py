@@ -1,7 +1,5 @@
 """A OneVM is created, restarted and deleted while the operator or the zone's leader is killed."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 

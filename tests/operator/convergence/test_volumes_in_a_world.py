@@ -1,7 +1,5 @@
 """Volumes that grow, from the first reconciliation to the last."""
 
-from __future__ import annotations
-
 from onezone_operator.handlers.memory import ASK_AGAIN
 from tests.operator.support.cluster import ZONE
 from tests.operator.support.operations import DELETED

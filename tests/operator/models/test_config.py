@@ -1,7 +1,5 @@
 """``spec.config`` is validated before it is written, and its secrets stay in Secrets."""
 
-from __future__ import annotations
-
 import base64
 import pickle
 from dataclasses import astuple

@@ -1,7 +1,5 @@
 """``crds/`` is up to date, its schemas are structural, and the models agree with them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

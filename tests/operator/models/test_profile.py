@@ -1,7 +1,5 @@
 """The effective spec of a OneZone with spec.profile."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs ``kubectl onezone`` against a modelled cluster."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

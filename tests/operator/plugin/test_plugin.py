@@ -1,7 +1,5 @@
 """``kubectl onezone`` against a real HTTP server that answers like the Kubernetes API."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import json

@@ -1,7 +1,5 @@
 """``status`` shows first, and once, what a person must do."""
 
-from __future__ import annotations
-
 import json
 import re
 

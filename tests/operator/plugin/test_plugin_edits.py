@@ -1,7 +1,5 @@
 """Every command that changes an object outlasts conflicts, and says what a sync does to it."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

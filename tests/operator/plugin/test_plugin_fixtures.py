@@ -1,7 +1,5 @@
 """``status``, ``report`` and ``explain`` with fixtures, whose zone is a real server."""
 
-from __future__ import annotations
-
 import json
 import xmlrpc.client
 import zipfile

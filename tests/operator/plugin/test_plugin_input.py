@@ -1,7 +1,5 @@
 """``kubectl onezone`` answers bad files and options with their cause, never with a traceback."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

@@ -3,8 +3,6 @@
 The operator reconciles the same model world while the command runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

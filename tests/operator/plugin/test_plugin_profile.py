@@ -1,7 +1,5 @@
 """``kubectl onezone`` with a zone that has spec.profile."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

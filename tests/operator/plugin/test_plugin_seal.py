@@ -1,7 +1,5 @@
 """``kubectl onezone seal``, and the keys that it shares with ``oned``."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

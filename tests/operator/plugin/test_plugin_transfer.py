@@ -1,7 +1,5 @@
 """``kubectl onezone download`` and ``upload``. A directory is the PVC, and real programs copy."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

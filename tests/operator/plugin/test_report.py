@@ -1,7 +1,5 @@
 """Secrets are in no report, whatever form they take."""
 
-from __future__ import annotations
-
 import base64
 import json
 

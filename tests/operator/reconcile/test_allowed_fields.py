@@ -1,7 +1,5 @@
 """The rules for ``allowed`` match the OneZone's schema."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

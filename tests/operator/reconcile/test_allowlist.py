@@ -1,7 +1,5 @@
 """A OneZone may refer only to what the administrator's allowlist has."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """The plan for backups: choice of the server, retries, status and deletion."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The plan for certificates: what is issued, awaited, renewed and removed, and in which order."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

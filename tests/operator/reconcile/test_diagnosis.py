@@ -1,7 +1,5 @@
 """Who leads, and is there a quorum: one case for each answer."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Properties of the diagnosis and the plan that hold for any reports."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

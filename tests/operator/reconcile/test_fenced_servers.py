@@ -1,7 +1,5 @@
 """Fencing never costs the quorum, and fenced servers are left alone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from hypothesis import given, settings

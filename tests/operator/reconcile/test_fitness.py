@@ -1,7 +1,5 @@
 """The condition AllServersFit, and what fitness changes in the plan."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import get_args
 

@@ -1,7 +1,5 @@
 """A forecast matches what the operator then does in the model world."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Hibernation stops pods one by one, keeps volumes and members, and reports no failure."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """spec.bootstrap.import stops after its dry run, and imports only what was approved."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Leader election among the operator's replicas: its decisions and its safety."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from dataclasses import dataclass, field, replace

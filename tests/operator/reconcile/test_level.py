@@ -1,7 +1,5 @@
 """A zone whose level is held can be upgraded and downgraded again."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

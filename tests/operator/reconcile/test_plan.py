@@ -1,7 +1,5 @@
 """The step that the plan chooses in each situation."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """No setting of pods gets around the allowlist, or changes what the operator sets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

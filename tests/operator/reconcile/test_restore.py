@@ -1,7 +1,5 @@
 """spec.bootstrap.restore: which server restores the zone, from what, and only once."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What a new zone takes from the spec in its sealed backup."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Schedules across daylight saving changes, and retention of arbitrary backups."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

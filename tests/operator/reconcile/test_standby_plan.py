@@ -1,7 +1,5 @@
 """spec.standby: what the servers get, when the zone is promoted, and what is shown."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

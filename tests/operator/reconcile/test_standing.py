@@ -1,7 +1,5 @@
 """Reconciled, Reconciling and Stalled: whether a spec is in force, on its way, or refused."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Conditions, status and events, from facts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

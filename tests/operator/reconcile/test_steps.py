@@ -1,7 +1,5 @@
 """What every kind of step has."""
 
-from __future__ import annotations
-
 import inspect
 
 import pytest

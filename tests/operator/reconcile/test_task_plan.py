@@ -1,7 +1,5 @@
 """The plan for OneZoneTasks. ``test_tasks_in_a_world`` runs them from start to finish."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Upgrade paths, and what happens to a blocked image."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

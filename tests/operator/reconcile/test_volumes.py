@@ -2,8 +2,6 @@
 ``test_volumes_in_a_world``.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

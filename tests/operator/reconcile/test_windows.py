@@ -1,7 +1,5 @@
 """Rollouts wait for a maintenance window or the leader's approval. Repairs do not wait."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 

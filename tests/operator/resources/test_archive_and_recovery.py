@@ -1,7 +1,5 @@
 """spec.archive, and restores to a point in time: what the servers get, and what a task checks."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """spec.cloudMetrics turns the metrics on in oned.conf, and mounts their token."""
 
-from __future__ import annotations
-
 from oned.config import parse_config
 from oned.config.cloud_metrics import CloudMetricsSettings
 from onezone_operator.models.onezone import OneZone

@@ -1,7 +1,5 @@
 """The console's Service and Ingress follow spec.console, and never stop a zone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

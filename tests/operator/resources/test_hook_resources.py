@@ -1,7 +1,5 @@
 """The event port has no login, so it is open only where the OneZone asks for it."""
 
-from __future__ import annotations
-
 import pytest
 
 from onezone_operator.models.onezone import OneZone

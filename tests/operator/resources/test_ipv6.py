@@ -1,7 +1,5 @@
 """On an IPv6 cluster, servers listen on IPv6 and Services route to it."""
 
-from __future__ import annotations
-
 import pytest
 
 from onezone_operator.config import Allowed, Settings

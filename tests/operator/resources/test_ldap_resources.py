@@ -1,7 +1,5 @@
 """spec.ldap mounts a Secret, points oned.conf at it and opens the directory's ports."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.config import parse_config

@@ -1,7 +1,5 @@
 """spec.database.mysql names the server in oned.conf, mounts its Secrets and opens its port."""
 
-from __future__ import annotations
-
 import pytest
 from pydantic import ValidationError
 

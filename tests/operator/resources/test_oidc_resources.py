@@ -1,7 +1,5 @@
 """spec.oidc mounts a Secret, names the provider in oned.conf and opens its ports."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

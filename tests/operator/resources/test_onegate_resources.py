@@ -1,7 +1,5 @@
 """OneGate's port exists only in zones that ask for it."""
 
-from __future__ import annotations
-
 import pytest
 from pydantic import ValidationError
 

@@ -1,7 +1,5 @@
 """spec.outbound: how servers and Jobs reach marketplaces and S3."""
 
-from __future__ import annotations
-
 from urllib.request import proxy_bypass_environment
 
 import pytest

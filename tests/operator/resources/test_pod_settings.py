@@ -1,7 +1,5 @@
 """spec.pods, affinity, spread constraints and web identity reach the pods that need them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 tests/e2e/test_network_policy.py checks the same on a network that enforces them.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from onezone_operator import naming

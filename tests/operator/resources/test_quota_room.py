@@ -1,7 +1,5 @@
 """Whether a full quota explains the refused dry run of a pod's replacement."""
 
-from __future__ import annotations
-
 import pytest
 
 from onezone_operator.resources.admission import fits_only_in_place

@@ -3,8 +3,6 @@
 ``ONEZONE_REWRITE=1 pytest …`` rewrites the golden files; read them before committing.
 """
 
-from __future__ import annotations
-
 import copy
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which containers get which key, for an encrypted archive and its standby."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from onezone_operator.models.observed import ObservedJob, ObservedZone

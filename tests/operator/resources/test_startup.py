@@ -1,7 +1,5 @@
 """The init container's command and the startup probe, run as the kubelet runs them."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -7,8 +7,6 @@ the release notes.
 The image is excluded: its default is a setting of the operator, which zones can override.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

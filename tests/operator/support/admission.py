@@ -3,8 +3,6 @@
 They see what the operator applies or creates, and the pods and PVCs of StatefulSets and Jobs.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Builders of backups for tests, and the decision about them."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from onezone_operator.models.onezonebackup import OneZoneBackup

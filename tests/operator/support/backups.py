@@ -1,7 +1,5 @@
 """A model of what Kubernetes does with backup Jobs, and of the storage that they write into."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from typing import Any

@@ -4,8 +4,6 @@
 event. The last ``behind`` events are withheld, unless the operator waits for its own write.
 """
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Callable

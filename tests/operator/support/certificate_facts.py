@@ -1,7 +1,5 @@
 """Builders of facts about certificates."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -4,8 +4,6 @@ At every moment, any two running servers must accept each other, and clients eve
 rotation must not assume that files arrive everywhere at once.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 from typing import Any
@@ -99,7 +97,7 @@ def _is_issued(certificate: bytes, authorities: bytes) -> bool:
     for authority in x509.load_pem_x509_certificates(authorities):
         try:
             leaf.verify_directly_issued_by(authority)
-        except (ValueError, TypeError, InvalidSignature):
+        except ValueError, TypeError, InvalidSignature:
             continue
         return True
     return False

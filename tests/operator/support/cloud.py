@@ -4,8 +4,6 @@ The real ``FixtureReconciler`` runs against it, and calls ``oned`` with the real
 servers' pods and reports come from the model, whose clock a test can advance.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib

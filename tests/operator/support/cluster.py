@@ -4,8 +4,6 @@ Calls are numbered. The operator can be killed at a given call: before it takes 
 afterwards, so that the response is lost.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from datetime import UTC, datetime

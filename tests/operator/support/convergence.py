@@ -1,7 +1,5 @@
 """What must hold while an operation is carried out, and after it."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import pickle

@@ -1,7 +1,5 @@
 """A model of a namespace that a backup tool has restored from the namespace ``prod``."""
 
-from __future__ import annotations
-
 import base64
 import copy
 import json

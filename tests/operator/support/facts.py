@@ -1,7 +1,5 @@
 """Builders of facts for tests: a healthy zone, with overrides."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds ``fitness`` in ``/status`` with the daemon's own types, so that a change of them shows."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

@@ -8,8 +8,6 @@ history, and times. The exception is the age of times that ``plan`` compares wit
 a run's minute.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import json

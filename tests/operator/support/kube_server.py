@@ -4,8 +4,6 @@ It refuses every write that is no dry run and that a test does not allow, so tha
 plugin sees any other.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import json

@@ -1,7 +1,5 @@
 """A node that dies and returns, and the reclaiming of volumes, for the model of Kubernetes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:

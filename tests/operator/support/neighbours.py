@@ -4,8 +4,6 @@ Users, faults and tools act at random, mostly before the zone has recovered from
 the operator is killed at random calls. The model checks its own invariants at every call.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 

@@ -4,8 +4,6 @@ A connection is let through when the policies of its target let it in, and those
 it out. Pods that no policy selects are not limited in that direction.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ A world without nodes runs every pod on one that the operator cannot see. The sc
 kube-scheduler's filters, and then makes the worst choice: it packs the servers together.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 

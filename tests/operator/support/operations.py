@@ -1,7 +1,5 @@
 """The operations that users start on a zone, and their expected results."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Specs that use every setting of pods, and every pod template that the operator builds."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator.models.backups import BackupStorage

@@ -1,7 +1,5 @@
 """A zone's network policies, and the ends of connections that they judge."""
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.resources.children import Shape, build_children
 from tests.operator.support.facts import UUID, build_zone

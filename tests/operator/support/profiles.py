@@ -1,7 +1,5 @@
 """OneZones with the profile, as an API server stores them after each kind of write."""
 
-from __future__ import annotations
-
 import copy
 import json
 from typing import Any

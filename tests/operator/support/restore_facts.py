@@ -1,7 +1,5 @@
 """Builders of facts about a zone that is restored."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator.models.observed import (

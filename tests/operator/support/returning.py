@@ -1,7 +1,5 @@
 """A backup tool for the model of Kubernetes: objects return without UID, owner and status."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Collection
 from typing import Any

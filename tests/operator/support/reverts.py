@@ -1,7 +1,5 @@
 """A tool that takes snapshots of all volumes, and reverts them while the objects stay."""
 
-from __future__ import annotations
-
 import copy
 
 from tests.operator.support.servers import Servers

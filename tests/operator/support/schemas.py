@@ -1,7 +1,5 @@
 """Reads the schemas of the CRDs."""
 
-from __future__ import annotations
-
 from onezone_operator.models.crd import DEFINITIONS, build_crd
 
 

@@ -1,14 +1,12 @@
 """A modelled cluster whose backups are really sealed and opened, by the code of ``oned``."""
 
-from __future__ import annotations
-
 import base64
 import tempfile
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage.sealed import backups, keys
 from onezone_operator.kube.apply import secret_data
 from onezone_operator.kube.sealing_keys import create_recovery_key, derive_sealing_key

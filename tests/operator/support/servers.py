@@ -1,7 +1,5 @@
 """A model of a zone's servers: members, votes, leader, and the API that the operator calls."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

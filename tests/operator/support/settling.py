@@ -1,7 +1,5 @@
 """Brings a modelled zone to rest, and watches it."""
 
-from __future__ import annotations
-
 import contextlib
 
 from oned.fitness.impairments import CLOCK

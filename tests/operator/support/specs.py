@@ -1,7 +1,5 @@
 """Specs of zones, from plain to full."""
 
-from __future__ import annotations
-
 SPECS = {
     "plain": {},
     "full": {

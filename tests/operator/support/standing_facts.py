@@ -1,7 +1,5 @@
 """Builders of facts for a zone's standing."""
 
-from __future__ import annotations
-
 from onezone_operator.reconcile.verdict import STANDINGS
 from tests.operator.support.facts import build_pod, build_reports
 

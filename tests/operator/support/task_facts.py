@@ -1,7 +1,5 @@
 """Builders of tasks for tests, and the steps that they lead to."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

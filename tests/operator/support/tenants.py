@@ -1,7 +1,5 @@
 """Further namespaces beside that of ``CloudWorld``, each with a user of the real zone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import timedelta

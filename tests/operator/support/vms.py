@@ -1,7 +1,5 @@
 """A user with a template, two networks and a dummy host, who declares VMs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 from xml.etree import ElementTree as ET

@@ -6,8 +6,6 @@ Kubernetes and ``support.servers`` the zone; this module adds the clock, the One
 operator.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import pickle

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Iterable
 from contextlib import suppress
 from typing import cast
 
-from oned.agent import network, patience, storage
+from oned.agent import network, storage, timeout_factors
 from oned.agent.errors import Failed, NotInstalled, NotMounted, Stalled, Unavailable
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.facets.health import HEALTH
@@ -212,7 +212,7 @@ async def _findings(
     message about a timeout.
     """
     task = asyncio.ensure_future(part)
-    seconds = round(PART_SECONDS * patience.longest())
+    seconds = round(PART_SECONDS * timeout_factors.longest())
     try:
         await asyncio.wait([task], timeout=seconds)
         if not task.done():

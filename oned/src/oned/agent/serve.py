@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Callable
 from typing import Any
 
-from oned.agent import patience
+from oned.agent import timeout_factors
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale, TakenOver
 from oned.agent.linux import Linux
@@ -143,7 +143,7 @@ class Server:
                 sent = report.get("inventory")
                 self._send({"id": number, "report": short})
         assert name == "accept"
-        patience.FACTORS.update(arguments.get("patience", {}))
+        timeout_factors.FACTORS.update(arguments.get("timeout_factors", {}))
         self._agent = Agent(self._system(), arguments["token"])
         await self._agent.accept()
         return {"outcome": "done"}

@@ -7,8 +7,6 @@ sent yet, or the old leader's machine has stopped acknowledging TCP packets.
 An ``Attempt`` tracks one HTTP request to a leader, and decides when to abandon it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

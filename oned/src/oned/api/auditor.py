@@ -5,8 +5,6 @@ audit table. The leader also copies the records of changes from the table to its
 deletes old records.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -17,8 +15,8 @@ import structlog
 
 from oned.api.dispatcher import Dispatcher
 from oned.api.peer_calls import Procedure
-from oned.background import Supervisor
-from oned.errors import OnedError
+from oned.base.background import Supervisor
+from oned.base.errors import OnedError
 from oned.model import standby
 from oned.model.audit import gaps, records
 from oned.model.audit.records import RECORDS, SENDERS, Record, Sender

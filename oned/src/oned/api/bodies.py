@@ -5,8 +5,6 @@ bodies share a memory budget, since each is held several times over while its ca
 as text, parsed, and as an entry of the log.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -132,5 +130,5 @@ async def read_short(request: web.BaseRequest, most: int, seconds: float = 15.0)
         return body.decode()
     except TimeoutError:
         raise web.HTTPRequestTimeout from None
-    except (UnicodeError, ConnectionError, web.RequestPayloadError):
+    except UnicodeError, ConnectionError, web.RequestPayloadError:
         raise web.HTTPBadRequest(text="The body is incomplete, or not UTF-8") from None

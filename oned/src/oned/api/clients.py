@@ -6,8 +6,6 @@ request without a valid signature, such as one from a server of an earlier relea
 its sender.
 """
 
-from __future__ import annotations
-
 import hmac
 import re
 from collections.abc import Sequence

@@ -8,8 +8,6 @@ Audit notes are the audit records of calls that changed nothing. A *sign-on* is 
 OpenID Connect. An ``address`` is that of the client for whom a request is made.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Awaitable, Callable
@@ -29,7 +27,7 @@ from oned.api.ldap_logins import UPDATE_ACCOUNT
 from oned.api.oidc_logins import RECORD_SIGN_ON, VerifiedSignOn
 from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
 from oned.api.services import Services
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.calls import older_servers
 from oned.model.calls.failures import Code, Failure, FailureKind, transient
 from oned.model.calls.replies import FailedReply, failure_headers
@@ -132,7 +130,7 @@ class PrivateRoutes:
             if not (expected and hmac.compare_digest(expected.encode(), signature.encode())):
                 raise web.HTTPForbidden(text="Only the servers of this zone store audit records")
             await self._calls.run(STORE_NOTES, msgspec.json.decode(body, type=NoteBatch))
-        except (PeerFailure, StorageError):
+        except PeerFailure, StorageError:
             raise web.HTTPServiceUnavailable from None
         return web.Response(text="")
 

@@ -4,8 +4,6 @@ The order of checks and the messages are OpenNebula's, except that a change with
 is never reported as failed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import AbstractContextManager, nullcontext
 
@@ -21,7 +19,7 @@ from oned.api.steps.execute import Execution
 from oned.api.steps.request import Envelope, Request, Response, SystemRequest
 from oned.api.steps.route import Routing
 from oned.api.steps.system import SystemMethods
-from oned.errors import NotLeader
+from oned.base.errors import NotLeader
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Registry, Where
 from oned.model.calls.values import Fault

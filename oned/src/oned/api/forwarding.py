@@ -6,8 +6,6 @@ is told that the outcome is unknown.
 Servers of older releases do not state a failure's kind in an HTTP header.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import ssl
@@ -280,7 +278,7 @@ def _with_unstated_kind(body: bytes) -> bytes:
         _, text, code, *_ = cast("Any", xmlrpc.client.loads(body)[0][0])
     except xmlrpc.client.Fault:
         return replies.failed(body, FailureKind.REFUSED)
-    except (ExpatError, xmlrpc.client.Error, ValueError):
+    except ExpatError, xmlrpc.client.Error, ValueError:
         return replies.failed(body, FailureKind.UNKNOWN)
     failure = replies.received(code, text)
     return replies.failed(body, failure.kind, failure.attribute)

@@ -7,13 +7,11 @@ A ``Tables`` value says how current this server's database is: ``CURRENT`` after
 leader.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from enum import Enum, auto
 
-from oned.errors import Busy, NotLeader
+from oned.base.errors import Busy, NotLeader
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.raft.types import NO_SERVER, RaftStatus, Role
 from oned.transactions.database import ReplicatedDatabase

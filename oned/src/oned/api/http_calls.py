@@ -4,8 +4,6 @@ A long request is authenticated before it is read to its end, and a long answer 
 ``work`` identifies whose share of CPU time and memory a call uses.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import closing
@@ -30,7 +28,7 @@ from oned.api.services import Services
 from oned.api.simple_http import SimpleConnection
 from oned.api.steps.request import Envelope
 from oned.api.xmlrpc import write_fault
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.calls.failures import FailureKind
 from oned.model.calls.replies import failed, failure_headers, headers_of
 from oned.model.calls.values import Fault, FaultCode

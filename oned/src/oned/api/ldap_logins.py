@@ -5,8 +5,6 @@ passes the session to the leader, which queries the directory again: no server t
 check.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections import Counter
@@ -24,7 +22,7 @@ from oned.api.logins.login_queue import TooManyGuesses
 from oned.api.peer_calls import SECONDS_MAX, Procedure
 from oned.api.services import Services
 from oned.api.suspensions import Suspensions
-from oned.errors import ProposalError, describe
+from oned.base.errors import ProposalError, describe
 from oned.model.access.callers import SERVER
 from oned.model.accounts import denials, users
 from oned.model.calls import failures

@@ -4,16 +4,14 @@ A request is either a client's XML-RPC call or a *procedure*, a typed call betwe
 servers (see ``oned.api.peer_calls``). A server's *endpoint* is its XML-RPC URL.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import AsyncExitStack
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
-from oned import background
 from oned.api.forwarding import Forwarder, Unsent
 from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
 from oned.api.services import Services
+from oned.base import background
 from oned.model.calls.failures import NO_LEADER, Failure, transient
 from oned.raft.types import NO_SERVER, Member, Role
 
@@ -21,9 +19,6 @@ _POLL_SECONDS = 0.02
 _WAIT_SECONDS = 1.0
 _SLOW_DISKS_SECONDS = 1.5
 """The disk delay from which every call gets the long timeout, as it may queue behind others."""
-
-_Request = TypeVar("_Request")
-_Reply = TypeVar("_Reply")
 
 
 class Leader:
@@ -57,14 +52,14 @@ class Leader:
             # The database has no event for this; it happens once per leadership transfer.
             await asyncio.sleep(_POLL_SECONDS)
 
-    async def call(
+    async def call[Request, Reply](
         self,
-        procedure: Procedure[_Request, _Reply],
-        request: _Request,
+        procedure: Procedure[Request, Reply],
+        request: Request,
         *,
         uid: int | None = None,
         address: str = "",
-    ) -> _Reply:
+    ) -> Reply:
         """Run a procedure on the leader, which may be this server, and return its reply.
 
         A call that certainly has not run is retried for about a second, which bridges a transfer
@@ -104,13 +99,13 @@ class Leader:
             await asyncio.sleep(_POLL_SECONDS)
         raise PeerFailure(Cause.UNAVAILABLE, transient(NO_LEADER))
 
-    async def _call_once(
+    async def _call_once[Request, Reply](
         self,
-        procedure: Procedure[_Request, _Reply],
-        request: _Request,
+        procedure: Procedure[Request, Reply],
+        request: Request,
         uid: int | None,
         address: str,
-    ) -> _Reply:
+    ) -> Reply:
         """Try once to run a procedure on the leader, which may be this server, and return its
         reply.
 

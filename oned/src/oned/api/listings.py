@@ -3,8 +3,6 @@
 A ``Listing`` selects rows of a table and renders them. A ``Stream`` computes its text in parts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -36,7 +34,7 @@ class LongList:
     def __iter__(self) -> Iterator[str]:
         return self.parts()
 
-    def parts(self) -> Generator[str, None, None]:
+    def parts(self) -> Generator[str]:
         """Read the rows from the database, and yield the list's XML in chunks, with its root tags.
 
         Close the generator to stop early.
@@ -80,7 +78,7 @@ class LongStream:
     def __iter__(self) -> Iterator[str]:
         return self._parts()
 
-    def _parts(self) -> Generator[str, None, None]:
+    def _parts(self) -> Generator[str]:
         """Yield the root's opening tag, the computed parts, and the closing tag."""
         yield f"<{self._stream.root}>"
         yield from self._stream.parts()

@@ -4,11 +4,9 @@ They are generated as fast as the client reads them, within a memory budget that
 users and groups.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Generator, Iterable
 from functools import partial
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 from oned.api.listings import LongList, LongStream
 from oned.api.xmlrpc import PIECE, write_success_in_pieces
@@ -24,7 +22,7 @@ EACH = 16 * 2**20
 LISTING = 5 * 2**20
 """Memory charged for a streamed list: the maximum size of one object."""
 
-Send: TypeAlias = Callable[[Iterable[bytes]], Awaitable[None]]
+type Send = Callable[[Iterable[bytes]], Awaitable[None]]
 """Writes pieces of a response, as fast as the client reads them."""
 
 
@@ -43,7 +41,7 @@ class LongAnswer:
 
     def __init__(self, text: Iterable[str], done: Callable[[], None]) -> None:
         """Prepare to stream the parts of ``text``. ``close`` calls ``done``."""
-        self.pieces: Generator[bytes, None, None] = write_success_in_pieces(text)
+        self.pieces: Generator[bytes] = write_success_in_pieces(text)
         self._done = done
 
     async def write(self, send: Send) -> None:

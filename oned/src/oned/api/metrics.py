@@ -1,7 +1,5 @@
 """Metrics of the API. Their names are stable: see ``docs/reference/metrics.md``."""
 
-from __future__ import annotations
-
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 
 from oned.telemetry import tallies

@@ -4,8 +4,6 @@ Any server verifies the provider's answer, and passes the result to the leader. 
 idempotent, so the call is retried across a failover.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec
@@ -16,7 +14,7 @@ from oned.api.logins.tickets import NO_KEY
 from oned.api.peer_calls import Cause, PeerFailure, Procedure
 from oned.api.services import Services
 from oned.api.suspensions import Suspensions
-from oned.errors import NotLeader, ProposalError
+from oned.base.errors import NotLeader, ProposalError
 from oned.model.access.callers import SERVER
 from oned.model.accounts.users import User
 from oned.model.calls import failures
@@ -184,7 +182,7 @@ class ProviderLogins:
                 await changes.carry_out(
                     provider_users.SYNCHRONIZE, arguments, SERVER, lambda: SERVER
                 )
-            except (Failure, ProposalError):
+            except Failure, ProposalError:
                 # A standby, or a slave without its master, lets users in with the rights they had.
                 may_write = services.membership.writes_shared and not is_read_only
                 if may_write or user is None or user.is_suspended:

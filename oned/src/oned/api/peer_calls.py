@@ -9,19 +9,17 @@ release 0.5 and earlier do not support these calls. For them a procedure can hav
 sends the request over HTTP to the API port: see ``oned.api.compat``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 import structlog
 from msgspec import Raw, Struct
 
-from oned.errors import ProposalError, StorageError
+from oned.base.errors import ProposalError, StorageError
 from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure, FailureKind, internal_error, lost, transient
 from oned.node.call_channel import DATA_BYTES, CallChannel, NoReply, NotRun
@@ -31,14 +29,12 @@ from oned.transactions.database import ReplicatedDatabase
 SECONDS_MAX = 90.0
 """The longest timeout of a call. A handler that runs for longer is cancelled."""
 
-_Request = TypeVar("_Request")
-_Reply = TypeVar("_Reply")
 
 _log = structlog.get_logger()
 
 
 @dataclass(frozen=True)
-class Procedure(Generic[_Request, _Reply]):
+class Procedure[Request, Reply]:
     """Declares a call between servers. Its request and reply travel as JSON.
 
     Attributes:
@@ -49,8 +45,8 @@ class Procedure(Generic[_Request, _Reply]):
     """
 
     name: str
-    request: type[_Request]
-    reply: type[_Reply]
+    request: type[Request]
+    reply: type[Reply]
     writes: bool
     seconds: float = 10.0
     is_idempotent: bool = False
@@ -141,10 +137,10 @@ class PeerCalls:
         if self._channel is not None:
             await self._channel.stop_serving()
 
-    def serve(
+    def serve[Request, Reply](
         self,
-        procedure: Procedure[_Request, _Reply],
-        handler: Callable[[_Request, str], Awaitable[_Reply]],
+        procedure: Procedure[Request, Reply],
+        handler: Callable[[Request, str], Awaitable[Reply]],
     ) -> None:
         """Register a procedure's handler, which gets the request and the client's address."""
         self._procedures[procedure.name] = procedure
@@ -154,21 +150,21 @@ class PeerCalls:
         """Return True if this server has a handler for the procedure."""
         return procedure.name in self._handlers
 
-    def add_fallback(
+    def add_fallback[Request, Reply](
         self,
-        procedure: Procedure[_Request, _Reply],
-        send: Callable[[Destination, _Request, str], Awaitable[_Reply]],
+        procedure: Procedure[Request, Reply],
+        send: Callable[[Destination, Request, str], Awaitable[Reply]],
     ) -> None:
         """Register the function that replaces ``call`` for peers that cannot read calls."""
         self._fallbacks[procedure.name] = send
 
-    async def call(
+    async def call[Request, Reply](
         self,
         destination: Destination,
-        procedure: Procedure[_Request, _Reply],
-        request: _Request,
+        procedure: Procedure[Request, Reply],
+        request: Request,
         address: str = "",
-    ) -> _Reply:
+    ) -> Reply:
         """Run a procedure on another server, for the client at ``address``, and return its reply.
 
         Uses the procedure's fallback if the peer is too old for these calls, or ``attach`` was not
@@ -181,7 +177,7 @@ class PeerCalls:
         if self._channel is None or self._channel.lacks_support(name):
             if (fallback := self._fallbacks.get(procedure.name)) is None:
                 raise _unserved(procedure.name)
-            return cast("_Reply", await fallback(destination, request, address))
+            return cast("Reply", await fallback(destination, request, address))
         encoded = Raw(msgspec.json.encode(request))
         peer = f"server {name}" if destination.term is None else "the leader"
         message = _RequestMessage(procedure.name, encoded, address, destination.term)
@@ -203,9 +199,9 @@ class PeerCalls:
             raise PeerFailure(Cause.UNAVAILABLE, failure) from None
         return _decode_reply(procedure, reply)
 
-    async def run(
-        self, procedure: Procedure[_Request, _Reply], request: _Request, address: str = ""
-    ) -> _Reply:
+    async def run[Request, Reply](
+        self, procedure: Procedure[Request, Reply], request: Request, address: str = ""
+    ) -> Reply:
         """Run a procedure's handler on this server, and return its reply.
 
         Raises:
@@ -215,7 +211,7 @@ class PeerCalls:
             raise _unserved(procedure.name)
         try:
             async with asyncio.timeout(SECONDS_MAX):
-                return cast("_Reply", await handler(request, address))
+                return cast("Reply", await handler(request, address))
         except Failure as error:
             raise PeerFailure(Cause.FAILED, error) from None
         except ProposalError as error:
@@ -278,7 +274,7 @@ def _encode_failure(cause: Cause, failure: Failure) -> bytes:
     return msgspec.json.encode(_Failed(cause, failure.code, text, failure.kind, attribute, reason))
 
 
-def _decode_reply(procedure: Procedure[Any, _Reply], data: bytes) -> _Reply:
+def _decode_reply[Reply](procedure: Procedure[Any, Reply], data: bytes) -> Reply:
     """Return the reply in a peer's message. Raise ``PeerFailure`` if it is a failure or invalid."""
     try:
         outcome = _OUTCOMES.decode(data)

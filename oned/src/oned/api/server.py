@@ -4,8 +4,6 @@ The optional SHARED_PORT serves the same API, but only while this server is a me
 OneGate, the API for guests, has a port of its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import resource
 from collections.abc import Awaitable, Callable, Hashable, Sequence
@@ -28,7 +26,7 @@ from oned.api.http_calls import NOT_RUN, HttpCalls
 from oned.api.metrics import Metrics
 from oned.api.services import Services
 from oned.api.simple_http import SimpleConnection
-from oned.clock_and_rng import SYSTEM, Sources
+from oned.base.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.model.calls.registry import Registry
 from oned.net.http import HstsRequest, continuing

@@ -1,25 +1,22 @@
 """The state that all API calls of a server share."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TypeAlias
 
 from oned.api.clients import Clients
 from oned.api.freshness import Freshness
 from oned.api.logins.authenticator import Authenticator, LacksKey, NeedsToken
-from oned.api.logins.login_queue import PATIENCE_SECONDS, Attempt, LoginQueue, TooManyGuesses
+from oned.api.logins.login_queue import MAX_WAIT_SECONDS, Attempt, LoginQueue, TooManyGuesses
 from oned.api.logins.password_checks import Origin
 from oned.api.logins.tickets import Tickets
 from oned.api.metrics import Metrics
 from oned.api.peer_calls import PeerCalls
 from oned.api.xmlrpc import write_success
-from oned.clock_and_rng import SYSTEM, Sources
+from oned.base.clock_and_rng import SYSTEM, Sources
+from oned.base.errors import StorageError
 from oned.config import Config
-from oned.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.accounts import protection
 from oned.model.accounts.denials import LOGIN_TABLES
@@ -29,7 +26,7 @@ from oned.net.disconnects import Disconnects
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
 
-AskDirectory: TypeAlias = Callable[[str, str], Awaitable[None]]
+type AskDirectory = Callable[[str, str], Awaitable[None]]
 
 _CALLS_DEBUG_LEVEL = 3
 _REFUSAL_DELAY_MAX_SECONDS = 0.5
@@ -83,7 +80,7 @@ class Services(TransactionServices):
         address: str,
         *,
         via: str = "api",
-        patience: float = PATIENCE_SECONDS,
+        max_wait: float = MAX_WAIT_SECONDS,
         is_vouched: bool = False,
         ask_directory: AskDirectory | None = None,
     ) -> Caller | None:
@@ -93,7 +90,7 @@ class Services(TransactionServices):
             session: the credentials.
             address: the client's address.
             via: the interface that was used, for the audit trail.
-            patience: the most seconds to wait in the login queue.
+            max_wait: the most seconds to wait in the login queue.
             is_vouched: another server has accepted the session, so it needs no second turn.
             ask_directory: replaces the attribute of that name.
 
@@ -109,7 +106,7 @@ class Services(TransactionServices):
         if is_vouched:
             queue.exempt(attempt)
         try:
-            await queue.enter(attempt, patience)
+            await queue.enter(attempt, max_wait)
         except TooManyGuesses:
             self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
             raise
@@ -125,7 +122,7 @@ class Services(TransactionServices):
         except LacksKey:  # The turn is spent, since the password was checked. A token must go on.
             queue.exempt(attempt)
             raise
-        except (Failure, StorageError):
+        except Failure, StorageError:
             queue.refund(attempt)
             raise
         finally:

@@ -1,7 +1,5 @@
 """The HTTP response of a call that ``simple_http`` serves."""
 
-from __future__ import annotations
-
 from aiohttp.helpers import rfc822_formatted_time
 
 from oned.model.calls.replies import headers_of

@@ -6,8 +6,6 @@ It accepts a strict subset of what ``xmlrpc`` does, with the same result: ASCII,
 integers and booleans, and the entities that clients write. It never reports an error.
 """
 
-from __future__ import annotations
-
 import re
 
 from oned.model.calls.values import Value

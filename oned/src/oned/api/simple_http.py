@@ -7,8 +7,6 @@ the few headers that clients send. This module never rejects a request: at the f
 simple, it permanently hands the connection and all unread bytes to aiohttp.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Awaitable, Callable

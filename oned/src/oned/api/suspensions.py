@@ -4,8 +4,6 @@ Such a user may never try to log in again. So a server that cannot have the susp
 without a leader or under one of an older release, keeps it in memory and retries.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import structlog
@@ -14,7 +12,7 @@ from msgspec import Struct
 from oned.api.leader import Leader
 from oned.api.peer_calls import Procedure
 from oned.api.services import Services
-from oned.background import Supervisor
+from oned.base.background import Supervisor
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.resources.accounts import suspensions

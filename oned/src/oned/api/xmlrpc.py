@@ -7,8 +7,6 @@ size of the body.
 A *multicall* (``system.multicall``) carries several calls in one request.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Generator, Iterable, Iterator
 from dataclasses import dataclass
@@ -351,7 +349,7 @@ def write_success(value: Answer) -> bytes:
     return "".join((_SUCCESS, _write(value), _SUCCESS_END)).encode()
 
 
-def write_success_in_pieces(text: Iterable[str]) -> Generator[bytes, None, None]:
+def write_success_in_pieces(text: Iterable[str]) -> Generator[bytes]:
     """Yield, in pieces, an encoded success response whose value is the joined parts of ``text``."""
     yield f"{_SUCCESS}<value><string>".encode()
     for part in text:

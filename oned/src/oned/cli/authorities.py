@@ -5,8 +5,6 @@ endpoint is verified with the CAs that ``onezone connect`` has saved for it, and
 Failing that, the system's CAs count, and on a server those of its own API_TLS.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import re
@@ -16,10 +14,10 @@ from contextlib import suppress
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
-from oned import textfiles
 from oned.agent.pem import certificate_fault
+from oned.base import textfiles
+from oned.base.errors import OnedError
 from oned.cli.credentials import config_path, has_local_tls, places
-from oned.errors import OnedError
 
 _SUFFIXES = (".cer", ".cert", ".crt", ".der", ".pem")
 
@@ -106,7 +104,7 @@ def _load(context: ssl.SSLContext, content: bytes | None) -> bool:
         # Python accepts only ASCII, but the comments in a bundle may name CAs in any script.
         text = textfiles.decode(content or b"").encode("ascii", "replace").decode()
         context.load_verify_locations(cadata=text)
-    except (ssl.SSLError, ValueError, textfiles.NotText):
+    except ssl.SSLError, ValueError, textfiles.NotText:
         return False
     return True
 

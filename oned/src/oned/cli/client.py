@@ -4,8 +4,6 @@ Values keep their Python type in both directions: ``int`` is i4, ``bool`` is boo
 string. Each call opens its own connection, because a command makes only a few.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib
@@ -26,11 +24,11 @@ from urllib.parse import urlsplit
 from xml.parsers.expat import ExpatError
 
 from oned.agent.trust import client_context
+from oned.base.errors import OnedError
+from oned.base.printable import printable
 from oned.cli import authorities
 from oned.cli.credentials import POD_AUTHORITIES, pod_endpoint
-from oned.errors import OnedError
 from oned.model.calls.failures import FailureKind
-from oned.printable import printable
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
 """Longer than any wait inside the front-end, so that its own answer arrives first."""
@@ -185,7 +183,7 @@ class Client:
             if fault.faultCode == _NO_SUCH_METHOD:
                 raise UnknownMethodError(f"[{method}] {fault.faultString}{_TOO_OLD}") from None
             raise ClientError(f"[{method}] {fault.faultString}") from None
-        except (ExpatError, ValueError, TypeError, KeyError, IndexError, xmlrpc.client.Error):
+        except ExpatError, ValueError, TypeError, KeyError, IndexError, xmlrpc.client.Error:
             raise ClientError(
                 f"{self.endpoint} did not answer in XML-RPC", kind=FailureKind.UNKNOWN
             ) from None

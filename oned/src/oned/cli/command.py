@@ -4,8 +4,6 @@ The exit code is 0 for success, and 255 (-1) for every error: a refused call, an
 or wrong usage. Errors go to standard error.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import sys
@@ -16,11 +14,11 @@ from typing import Any, NoReturn
 import click
 
 from oned import __version__
+from oned.base.constants import OPENNEBULA_VERSION
+from oned.base.errors import OnedError
 from oned.cli.lazy_commands import LazyCommands
 from oned.cli.terminal import drop_unwritable_output, echo, prepare_streams
 from oned.cli.topics import EVERYDAY, TopicGroup, example
-from oned.constants import OPENNEBULA_VERSION
-from oned.errors import OnedError
 
 EXIT_ERROR = 255
 

@@ -1,7 +1,5 @@
 """The flag ``--confirm``, and the question that a command asks without it."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import Any

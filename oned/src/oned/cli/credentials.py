@@ -1,15 +1,13 @@
 """Finds the caller's credentials and the front-end's URL, in OpenNebula's lookup order."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from oned import textfiles
-from oned.constants import CONFIG_PATH, RPC_PORT
-from oned.errors import OnedError
+from oned.base import textfiles
+from oned.base.constants import CONFIG_PATH, RPC_PORT
+from oned.base.errors import OnedError
 
 SYSTEM_DIRECTORY = Path("/var/lib/one/.one")
 DEFAULT_ENDPOINT = f"http://localhost:{RPC_PORT}/RPC2"

@@ -1,7 +1,5 @@
 """Creates a program's subcommands on first use, because one run needs only one of them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, MutableMapping
 
 import click

@@ -1,17 +1,15 @@
 """Finds and loads the settings of the server on this machine."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
 from pathlib import Path
 
+from oned.base.errors import ConfigError
 from oned.cli.credentials import config_path
 from oned.cli.terminal import echo
 from oned.config import Config, Environment, environment_file, load_config, load_environment
 from oned.config.environment import DEFAULT_VAR
-from oned.errors import ConfigError
 
 
 def default_path() -> Path:
@@ -51,7 +49,7 @@ def _read_variables(path: Path) -> tuple[dict[str, str], str]:
     file = path.parent / environment_file.NAME
     try:
         variables, invalid = environment_file.parse(file.read_text(encoding="utf-8"))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return _of_local_server(path.absolute().parent), ""
     except UnicodeDecodeError:
         return {}, f"{file} is ignored: it is not UTF-8"
@@ -87,7 +85,7 @@ def _of_local_server(directory: Path) -> dict[str, str]:
     try:
         servers = json.loads((zone / "zone.json").read_bytes())["servers"]
         endpoint = {server["name"]: server["endpoint"] for server in servers}[directory.name]
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return {}
     return {
         "ONED_SERVER_NAME": directory.name,

@@ -5,8 +5,6 @@ recognized by their history: an ID of the zone's data that they all report. A ``
 that fetches the JSON at a URL path of one server.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable
@@ -14,7 +12,7 @@ from concurrent.futures import Future, wait
 from typing import Any
 from urllib.parse import quote
 
-PATIENCE_SECONDS = 0.2
+MAX_WAIT_SECONDS = 0.2
 """How long DNS may take before the other server is asked."""
 
 
@@ -33,7 +31,7 @@ def locate(host: str, seconds: float, origin: Get, anonymous_at: Callable[[str],
     lookup: Future[list[str]] = Future()
     # A daemon thread, because a lookup cannot be cancelled and must not delay the exit.
     threading.Thread(target=_look_up, args=(host, lookup), daemon=True).start()
-    if not wait([lookup], PATIENCE_SECONDS).done or lookup.exception():
+    if not wait([lookup], MAX_WAIT_SECONDS).done or lookup.exception():
         if addresses := _ask(host, origin, anonymous_at):
             return addresses
         if not wait([lookup], seconds).done:

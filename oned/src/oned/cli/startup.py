@@ -4,8 +4,6 @@ A server still imports its own code before it serves. So a broken installation f
 neither a failover nor an upgrade of the files under a running server meets a pending import.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

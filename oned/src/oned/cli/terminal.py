@@ -3,8 +3,6 @@
 Names and attributes come from other users, so commands print with ``echo``, not ``click.echo``.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import sys
@@ -12,8 +10,8 @@ from pathlib import Path
 
 import click
 
-from oned import textfiles
-from oned.printable import printable
+from oned.base import textfiles
+from oned.base.printable import printable
 
 _LINE_BYTES = 2**16
 

@@ -3,8 +3,6 @@
 A *topic* is one such group. ``topics.toml`` declares them, and is read only to print help.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 from pathlib import Path

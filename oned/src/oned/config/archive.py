@@ -1,7 +1,5 @@
 """ARCHIVE and STANDBY in oned.conf: where the log is archived, and which archive is followed."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The settings of the audit trail."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from oned.config import kinds

@@ -1,7 +1,5 @@
 """The settings of oned.conf that concern the cloud's resources rather than the server."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Literal

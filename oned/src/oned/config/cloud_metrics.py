@@ -1,7 +1,5 @@
 """The settings of the metrics of hosts, datastores and VMs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

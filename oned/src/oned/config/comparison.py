@@ -4,8 +4,6 @@ Every setting counts, unless it is declared ``per_server``. Servers of different
 these digests, so the form of a value must not change.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re
@@ -16,11 +14,11 @@ from typing import Any
 
 import msgspec
 
+from oned.base.errors import ConfigError
 from oned.config import guards, kinds, ldap, names, restricted
 from oned.config.archive import Location
 from oned.config.declarations import METADATA, PER_SERVER, Group, Section, Single
 from oned.config.settings import ENCRYPTED_SUFFIX, RESTRICTED_SUFFIX, Config, VmOperationSettings
-from oned.errors import ConfigError
 from oned.template.ranks import RANK
 
 _ANY_CASE = ("DEFAULT_AUTH", "MAC_PREFIX")

@@ -1,7 +1,5 @@
 """The settings of the web console."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

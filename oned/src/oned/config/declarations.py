@@ -5,8 +5,6 @@ A ``kind`` parses and formats an attribute's value. A *vector attribute* has nam
 functions.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any

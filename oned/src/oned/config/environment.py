@@ -1,7 +1,5 @@
 """A server's environment variables, which have the settings that differ between servers."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket
@@ -10,10 +8,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from oned.base.constants import SERVER_NAME
+from oned.base.errors import ConfigError
 from oned.config import kinds
 from oned.config.settings import Config
-from oned.constants import SERVER_NAME
-from oned.errors import ConfigError
 
 DEFAULT_VAR = Path("/var/lib/one")
 DEFAULT_LOG = Path("/var/log/one/oned.log")

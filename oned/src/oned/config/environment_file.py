@@ -1,7 +1,5 @@
 """Reads oned.env as systemd reads an ``EnvironmentFile``, for commands that run without systemd."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -3,12 +3,10 @@
 An *error* stops the server. A *configuration note* is about something that may be intended.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 
 
 @dataclass

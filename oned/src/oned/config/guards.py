@@ -5,8 +5,6 @@ turn every guard off. Wrong quotes and separators are therefore tolerated, and i
 wrong the default stays in force as well. Warnings about such mistakes are added to ``findings``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

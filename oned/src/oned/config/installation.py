@@ -1,10 +1,8 @@
 """Tells from a server's settings and environment how it is installed."""
 
-from __future__ import annotations
-
 import os
 
-from oned.advice import KUBERNETES, LOCAL, PACKAGE, Installation
+from oned.base.advice import KUBERNETES, LOCAL, PACKAGE, Installation
 from oned.config.environment import Environment
 from oned.config.reader import DEFAULT_PATH
 from oned.config.settings import Config

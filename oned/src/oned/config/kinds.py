@@ -4,8 +4,6 @@ A kind turns text into a value and back. ``parse`` raises ``ValueError`` whose t
 sentence "must be …", so that the reader can put file, line and attribute before it.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from dataclasses import dataclass

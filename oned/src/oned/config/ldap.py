@@ -1,7 +1,5 @@
 """Reads OpenNebula's ldap_auth.conf: YAML whose keys are Ruby symbols."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Annotated, Any, Literal
@@ -9,8 +7,8 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import Meta, Struct, field
 
-from oned import textfiles
-from oned.errors import ConfigError
+from oned.base import textfiles
+from oned.base.errors import ConfigError
 
 SIZE_MAX = 64 * 1024
 

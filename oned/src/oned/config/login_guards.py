@@ -5,8 +5,6 @@ misspelt, misplaced or given two values, the server starts with a strict reading
 fails.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, fields, replace

@@ -1,7 +1,5 @@
 """Distinguishes misspelt attribute names from those that this server merely does not use."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """The settings of single sign-on."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import ip_address

@@ -4,8 +4,6 @@
 lacks. The operator has its own copy; tests compare both with docs/development/contracts.md.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable, Mapping
 from enum import StrEnum

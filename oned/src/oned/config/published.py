@@ -4,8 +4,6 @@ oned.conf keeps the settings that this server does not use, without validating t
 such as pyone reject the whole answer if one of them has the wrong type.
 """
 
-from __future__ import annotations
-
 from oned.template import Attribute, Template, Vector
 from oned.template.types import BOOLEAN, Integer, bare
 

@@ -1,7 +1,5 @@
 """Reads HM_MAD/ARGUMENTS, the command line by which OpenNebula configures its event port."""
 
-from __future__ import annotations
-
 import getopt
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -38,7 +36,7 @@ class Arguments:
                     options = options._replace(address=address)
                 elif name in {"-h", "--hwm"}:
                     options = options._replace(high_water_mark=Integer(1).parse(value))
-        except (getopt.GetoptError, ValueError):
+        except getopt.GetoptError, ValueError:
             raise ValueError(_EXPECTED) from None
         if rest:
             raise ValueError(_EXPECTED)

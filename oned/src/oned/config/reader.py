@@ -7,8 +7,6 @@ A setting's ``item`` is the dataclass field that declares it. An attribute is *k
 reader has met its declaration.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Mapping
@@ -16,7 +14,9 @@ from dataclasses import Field, dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
-from oned import textfiles
+from oned.base import textfiles
+from oned.base.constants import CONFIG_PATH
+from oned.base.errors import ConfigError, TemplateError
 from oned.config import guards, kinds, login_guards, names, retention
 from oned.config.declarations import METADATA, RETAINS, Group, Section, Single
 from oned.config.findings import Findings
@@ -27,8 +27,6 @@ from oned.config.settings import (
     RESTRICTED_SUFFIX,
     Config,
 )
-from oned.constants import CONFIG_PATH
-from oned.errors import ConfigError, TemplateError
 from oned.template import Template, Vector
 from oned.template.text import repeated_item
 from oned.template.types import Type, bare

@@ -5,8 +5,6 @@ value is invalid, or the file also seems to set it under another name or in anot
 server starts with the reading that keeps the most. The mistake is a hazard: ``oned check`` fails.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import Field, dataclass, fields, replace

@@ -5,8 +5,6 @@ reader and ``Config.to_template`` work from these fields alone, so that an attri
 adding a field here or in ``cloud``, and a paragraph in the oned.conf beside this module.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, field, fields
 from decimal import Decimal
@@ -14,6 +12,7 @@ from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any, Literal
 
+from oned.base.constants import ADMIN_PORT, FEDERATION_PORT, PEER_PORT, RPC_PORT
 from oned.config import kinds, publisher, restricted
 from oned.config.archive import ArchiveSettings, StandbySettings
 from oned.config.audit import AuditSettings
@@ -50,7 +49,6 @@ from oned.config.declarations import (
     single,
 )
 from oned.config.oidc import OidcSettings
-from oned.constants import ADMIN_PORT, FEDERATION_PORT, PEER_PORT, RPC_PORT
 from oned.template import Template, Vector, types
 
 

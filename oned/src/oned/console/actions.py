@@ -3,18 +3,16 @@
 ``viewer`` calls the API as the logged-in user. ``asked`` names the action and its object.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from lxml import etree
 from msgspec import Meta, Struct
 
+from oned.base.errors import TemplateError
 from oned.console.forms.vm_inputs import check_unprivileged
 from oned.console.viewer import Viewer
 from oned.console.views.base import Id, Json
 from oned.console.views.vms import user_inputs
-from oned.errors import TemplateError
 from oned.model.calls.failures import wrong_parameter
 from oned.resources.vms.methods import actions as vm_actions
 from oned.template import Template

@@ -1,7 +1,5 @@
 """Serves the console's static files, and those of noVNC if it is installed."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from functools import cached_property

@@ -4,8 +4,6 @@ An object's *audience* maps each selector that may use it to the rule that allow
 if its permissions do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

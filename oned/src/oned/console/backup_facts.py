@@ -3,10 +3,8 @@
 Nothing here checks permissions: pass only IDs of objects that the user may see.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from oned.console.viewer import Viewer
 from oned.model import vm_states
@@ -19,8 +17,6 @@ from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES, ScheduledAction
 from oned.transactions.fair_scheduling import pause
-
-_T = TypeVar("_T")
 
 _HEAD = BodyFields(
     Vm.KIND, "ID", "UID", "GID", "UNAME", "NAME", "PERMISSIONS", "STATE", "LCM_STATE", "LOCK"
@@ -65,9 +61,9 @@ async def of_vms(viewer: Viewer, ids: Iterable[int]) -> dict[int, VmFacts]:
     return await read_vms(viewer, ids, of_vm, {})
 
 
-async def read_vms(
-    viewer: Viewer, ids: Iterable[int], extract: Callable[[str], _T], cached: dict[int, _T]
-) -> dict[int, _T]:
+async def read_vms[T](
+    viewer: Viewer, ids: Iterable[int], extract: Callable[[str], T], cached: dict[int, T]
+) -> dict[int, T]:
     """Return what ``extract`` reads from each existing VM's XML. Add new values to ``cached``."""
     facts = {}
     for oid in ids:

@@ -5,8 +5,6 @@ rights of its job's owner or its schedule's author. Those rights, the datastore 
 are checked as in ``oned.resources.vms.methods.backup_queue``; disks, free space and quotas are not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from oned.console import backup_facts

@@ -4,8 +4,6 @@ With ``modulepreload`` instead, the first page of ``benchmarks.console`` appears
 The modules stay valid on their own, and may use only the forms of ``import`` and ``export`` below.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Mapping

@@ -3,13 +3,11 @@
 The *cache journal* records which objects have changed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Hashable
 from contextlib import ExitStack
-from typing import Any, TypeAlias
+from typing import Any
 
 from oned.console.changed_objects import Journal
 
@@ -17,7 +15,7 @@ IDLE_SECONDS = 600
 """The cache is cleared after this long without use."""
 RESULTS_MAX = 8
 
-Column: TypeAlias = Callable[[str], Any]
+type Column = Callable[[str], Any]
 """Picks a value from an object's stored XML, to search, filter or sort by."""
 
 

@@ -4,8 +4,6 @@ No ID of a file system is stored. Two measurements are taken for the same file s
 the same size, and either come from one host, or one is shared and both are about equally full.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable
 from typing import NamedTuple

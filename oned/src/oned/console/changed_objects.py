@@ -3,8 +3,6 @@
 Each change gets an increasing sequence number.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict, defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 It is translated to and from ``peers.READ_VIEW``, like the routes in ``oned.api.compat``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 from urllib.parse import urljoin
@@ -33,7 +31,7 @@ async def ask_older_peer(
         async with asyncio.timeout(READ_VIEW.seconds):
             response = await forwarder.forward(url, body, hops=0, writes=False)
         return msgspec.json.decode(response, type=dict[str, Any])
-    except (TimeoutError, Failure, msgspec.DecodeError):
+    except TimeoutError, Failure, msgspec.DecodeError:
         failure = lost(f"server {peer.member.name} did not send the view", writes=False)
         raise PeerFailure(Cause.UNAVAILABLE, failure) from None
 

@@ -5,8 +5,6 @@ repeats either if it gets no answer in time, and a proxy may hide that the first
 up.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from oned.api.channels.http_access import Refusal

@@ -1,16 +1,10 @@
 """Protects against cross-site attacks, with checks of requests and headers of responses."""
 
-from __future__ import annotations
-
-from typing import TypeVar
-
 import msgspec
 from aiohttp import web
 
 from oned.api.bodies import read_short
 from oned.api.channels.http_access import Refusal
-
-T = TypeVar("T")
 
 PATH = "/console"
 REQUEST_HEADER = "X-OneZone-Console"
@@ -69,7 +63,7 @@ def check_change(request: web.BaseRequest) -> None:
         raise Refusal(403, f"The request lacks the header {REQUEST_HEADER}")
 
 
-async def read_json(request: web.BaseRequest, shape: type[T]) -> T:
+async def read_json[T](request: web.BaseRequest, shape: type[T]) -> T:
     """Decode a request's JSON body as ``shape``. Raise ``Refusal`` if invalid or too large."""
     try:
         return msgspec.json.decode(await read_short(request, BODY_MAX), type=shape)

@@ -5,8 +5,6 @@ when it has changed and ``refresh_budget`` allows. A heartbeat lets it notice a 
 waiting for TCP.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Hashable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
@@ -18,7 +16,8 @@ from aiohttp import WSCloseCode, WSMsgType, web
 
 from oned.api.channels.http_access import Refusal
 from oned.api.services import Services
-from oned.background import Supervisor
+from oned.base.background import Supervisor
+from oned.base.errors import StorageError
 from oned.console.refresh_budget import RefreshBudget
 from oned.console.ticks import TICK_SECONDS
 from oned.console.viewer import LoggedOut, Viewer
@@ -40,7 +39,6 @@ from oned.console.views import (
     zone,
 )
 from oned.console.views.base import Json, Query, Shared, View
-from oned.errors import StorageError
 from oned.model.calls import wording
 from oned.model.calls.failures import NO_DATABASE, Code, Failure
 from oned.raft.types import NO_SERVER, Role

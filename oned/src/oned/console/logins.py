@@ -4,8 +4,6 @@ A login's ticket, a signed session string, is kept in a cookie that scripts cann
 ``Holder`` is an authenticated user, with the login token that they used, if any.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 
@@ -17,11 +15,11 @@ from oned.api.channels.http_access import Refusal, authenticate
 from oned.api.logins.credentials import SERVER_CIPHER
 from oned.api.logins.tickets import NO_KEY, Holder, Proof, Ticket
 from oned.api.server import Internals
-from oned.background import Supervisor
+from oned.base.background import Supervisor
+from oned.base.errors import StorageError
 from oned.console import guards
 from oned.console.second_factors import Answer, SecondFactors
 from oned.console.viewer import LoggedOut, Viewer, catch_up
-from oned.errors import StorageError
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import denials, second_factors, users
 from oned.model.accounts.users import User

@@ -3,8 +3,6 @@
 Like the console's static files, they need no login and no database.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

@@ -5,8 +5,6 @@ are replaced, never single words. A refused call needs none of this, because its
 ``reason``.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from datetime import UTC, datetime

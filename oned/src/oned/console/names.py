@@ -3,8 +3,6 @@
 An *audit noun* is an object type as audit records spell it, such as "vm" or "vnet".
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from functools import cache

@@ -4,8 +4,6 @@ The action, ``asked``, is not sent again. Each function reads as the logged-in u
 returns a dict with the boolean ``took_effect`` and a ``text`` for the user.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 
 from oned.console.actions import Action

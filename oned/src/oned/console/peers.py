@@ -4,21 +4,19 @@ Each request carries the session of ``viewer``, the logged-in user. A *console r
 of a server's own status.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import Struct
 
 from oned.api.peer_calls import Destination, PeerFailure, Procedure
-from oned.background import Supervisor
+from oned.base.background import Supervisor
 from oned.console.viewer import Viewer
 from oned.raft.types import ServerId
 
 TIMEOUT_SECONDS = 1.0
 INTERVAL_SECONDS = 0.4
 """All pages of a server share one report of each peer for this long."""
-PATIENCE_SECONDS = 0.1
+MAX_WAIT_SECONDS = 0.1
 """How long a page waits for newer reports, before it shows the previous ones."""
 
 
@@ -79,7 +77,7 @@ class Survey:
             if is_outdated and server_id not in self._tasks:
                 refresh = self._refresh(viewer, server_id)
                 self._tasks.spawn("ask a server for its report", refresh, key=server_id)
-        await self._tasks.wait(PATIENCE_SECONDS)
+        await self._tasks.wait(MAX_WAIT_SECONDS)
         return {server_id: report for server_id, (_, report) in self._reports.items()}
 
     async def _refresh(self, viewer: Viewer, server_id: int) -> None:

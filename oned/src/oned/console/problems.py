@@ -4,15 +4,13 @@ It detects none itself. A ``Concern`` is a problem of the zone or a server, and 
 one object, such as a VM, with its problem.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from oned.console import messages
 from oned.console.names import Names
 from oned.console.viewer import Viewer
-from oned.fitness import outlook, problems
+from oned.fitness import problem_list, problems
 from oned.fitness.problems import Concern
 from oned.resources.problems.affected import ALL_HOSTS, Affected
 
@@ -49,11 +47,11 @@ def of_zone(concerns: Iterable[Concern], reports: Sequence[Mapping[str, Any]]) -
     """
     shown: dict[str, Any] = {"problems": [], "notices": []}
     by_name = {report["name"]: report for report in reports}
-    for concern in sorted(concerns, key=lambda concern: concern.severity != outlook.CRITICAL):
-        shown["notices" if concern.severity == outlook.NOTICE else "problems"].append(
+    for concern in sorted(concerns, key=lambda concern: concern.severity != problem_list.CRITICAL):
+        shown["notices" if concern.severity == problem_list.NOTICE else "problems"].append(
             {
                 "name": concern.name,
-                "is_critical": concern.severity == outlook.CRITICAL,
+                "is_critical": concern.severity == problem_list.CRITICAL,
                 "failover": concern.failover,
                 "runbook": _runbook(concern, by_name.get(concern.server)),
                 "text": f"{concern.text}.",

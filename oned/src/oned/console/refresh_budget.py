@@ -5,8 +5,6 @@ budget repays debts in equal parts for each user, and for each of a user's views
 change constantly or cost much are slowed, and no view can hold up a quiet one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass

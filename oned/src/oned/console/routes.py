@@ -1,7 +1,5 @@
 """Serves the web console's HTTP paths, below ``/console``."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -11,6 +9,7 @@ from aiohttp import web
 
 from oned.api.channels.http_access import Refusal
 from oned.api.server import ApiServer
+from oned.base.errors import StorageError
 from oned.console import actions, compat, guards, outcomes, peers, submits
 from oned.console.assets import Assets
 from oned.console.cache import Cache
@@ -24,7 +23,6 @@ from oned.console.viewer import LoggedOut, catch_up
 from oned.console.views.base import Json, Query, Shared, View
 from oned.console.views.operations import LocalOperationsView
 from oned.console.views.zone import ServerView
-from oned.errors import StorageError
 from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.transactions.feed import Feed

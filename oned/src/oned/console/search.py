@@ -8,8 +8,6 @@ An object must match every *search term*: a word, or several in straight or curl
 - Any other term matches text that contains it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from ipaddress import ip_address

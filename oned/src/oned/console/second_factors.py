@@ -3,8 +3,6 @@
 A new secret and its recovery codes are derived from the challenge, and stored once a code is right.
 """
 
-from __future__ import annotations
-
 import base64
 
 from msgspec import Struct

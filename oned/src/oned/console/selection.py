@@ -4,8 +4,6 @@ The API's own list method decides what is visible. After one pass over the list'
 objects that have changed are read again. A selection takes 17 bytes for each object.
 """
 
-from __future__ import annotations
-
 import re
 from array import array
 from bisect import bisect_left

@@ -5,8 +5,6 @@ its ID and a cookie, so any server can finish it, but only for the browser that 
 provider sends the browser back to the console's page, whose script posts the answer.
 """
 
-from __future__ import annotations
-
 import hmac
 import re
 from collections import Counter, OrderedDict

@@ -9,8 +9,6 @@ A preview has a digest of its result: see ``forms.results``. A submit that sends
 if a new dry run gives another one. That check is not part of the call's transaction.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from importlib import import_module
 from pkgutil import iter_modules
@@ -19,13 +17,13 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 
 from oned.api.channels.http_access import Refusal
+from oned.base.errors import TemplateError
 from oned.console import backup_obstacles, forms
 from oned.console.forms import dry_runs, results
 from oned.console.forms.base import FORMS, ApiCall, Form
 from oned.console.forms.fields import Refused
 from oned.console.viewer import Viewer, catch_up
 from oned.console.views.base import Id, Json
-from oned.errors import TemplateError
 from oned.model.calls import failures, wording
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.resources.accounts import receipts

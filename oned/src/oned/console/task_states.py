@@ -3,8 +3,6 @@
 A task's status is "accepted" if its end is not stored, or not visible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The console's names for API methods, actions and operations."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """One timer for all open pages: a server wakes twice a second, however many there are."""
 
-from __future__ import annotations
-
 import asyncio
 
 TICK_SECONDS = 0.5

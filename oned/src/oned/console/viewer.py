@@ -4,14 +4,12 @@ Every read and change of the console goes through a ``Viewer``. A refused read o
 ``Failure``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import xmlrpc.client
 from collections.abc import Coroutine, Hashable
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from lxml import etree
 
@@ -39,8 +37,6 @@ from oned.resources.vms.methods import views
 from oned.transactions.fair_scheduling import Work, pause
 from oned.transactions.readers import Current
 from oned.transactions.shares import Payer
-
-T = TypeVar("T")
 
 CATCH_UP_SECONDS = 1.0
 
@@ -142,7 +138,7 @@ class Viewer:
         account = self.services.turns.account(self.uid)
         return Work(account, address=self._address, is_authenticated=True)
 
-    async def charged(self, coroutine: Coroutine[Any, Any, T], work: Work | None = None) -> T:
+    async def charged[T](self, coroutine: Coroutine[Any, Any, T], work: Work | None = None) -> T:
         """Run a coroutine within the user's share of the CPU."""
         return await self.services.turns.run(work or self.work(), coroutine)
 

@@ -4,8 +4,6 @@ All pages share one copy of the samples and one ranking, which are renewed perio
 causes no work, and a list's figures agree with its order. No permissions are checked here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from oned.model.samples import VmSample

@@ -8,12 +8,10 @@ The decisions are in ``resources.zone.activation`` for an import, and in
 ``resources.zone.restores.copies`` for a copy.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from shlex import quote
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 import structlog
 
@@ -21,16 +19,16 @@ from oned.agent.errors import Failed
 from oned.agent.formats import nftables
 from oned.agent.protocol import Query, Result
 from oned.agent.protocol.rulesets import Ruleset
+from oned.base.errors import OnedError, describe
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.witnesses import SURVEY_SECONDS, Shell, run_scripts
-from oned.errors import OnedError, describe
 from oned.model import activation, takeover
 from oned.model.activation import Phase
 from oned.resources.zone.activation import batches
 from oned.resources.zone.restores import copies, original, takeovers
 from oned.transactions.changes import Changes
 
-Probe: TypeAlias = Callable[[str], Awaitable[original.Answer | None]]
+type Probe = Callable[[str], Awaitable[original.Answer | None]]
 """Asks the server at an XML-RPC URL for its history. Returns None if no server answers."""
 
 CONFIRM_SECONDS = 5.0

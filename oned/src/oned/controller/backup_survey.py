@@ -4,14 +4,12 @@ That comparison is a survey. It is open until every directory of the datastore h
 The next leader repeats an open survey.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable
 from functools import partial
 from itertools import count
-from typing import Literal, TypeVar
+from typing import Literal
 
 import msgspec
 
@@ -40,7 +38,6 @@ Each may need a login to the backup server, and sshd drops more than ten concurr
 """
 PAGES_MAX = 1000
 
-T = TypeVar("T")
 Ask = Callable[[Target, SurveyBackups], Awaitable[Result]]
 
 
@@ -182,7 +179,7 @@ class Survey:
                 return entries
         raise action_error(f"Its listing has more than {PAGES_MAX} pages")
 
-    async def _ask(
+    async def _ask[T](
         self,
         about: Literal["directories", "labels", "backup"],
         directory: str,

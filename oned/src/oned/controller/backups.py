@@ -1,7 +1,5 @@
 """Starts queued backups. The queue is in the tables, so the next leader continues it."""
 
-from __future__ import annotations
-
 import asyncio
 
 from oned.resources.vms.backups import moves

@@ -1,26 +1,21 @@
 """Lets concurrent decisions of one kind share a log entry."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import count
-from typing import Generic, TypeVar
 
+from oned.base.errors import Busy
 from oned.controller.tasks import Tasks
-from oned.errors import Busy
 from oned.model.calls.call import Call
 from oned.transactions.changes import Changes
-
-T = TypeVar("T")
 
 ATTEMPTS = 3
 """A batch that conflicts with other changes more often than this is split."""
 
 
-class _Batch(Generic[T]):
+class _Batch[T]:
     """The items of one log entry."""
 
     def __init__(self) -> None:
@@ -30,7 +25,7 @@ class _Batch(Generic[T]):
         self.is_committed = False
 
 
-class Batcher(Generic[T]):
+class Batcher[T]:
     """Gathers items for ``seconds``, and has ``decision`` store up to ``most`` of them at once."""
 
     def __init__(

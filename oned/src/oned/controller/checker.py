@@ -8,8 +8,6 @@ The *check planner* builds the plans from the zone's hosts, networks and datasto
 *reporting* while the leader has a current monitoring report from it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Sequence
@@ -19,12 +17,12 @@ from weakref import WeakValueDictionary
 
 from oned.agent.protocol import Result
 from oned.agent.protocol.checks import FenceDevice
+from oned.base.errors import OnedError
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.examination import Examination, ask
 from oned.controller.links import Links
 from oned.controller.monitor import Monitor
 from oned.controller.tasks import Tasks
-from oned.errors import OnedError
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.tables.orders import SSH, Target

@@ -7,8 +7,6 @@ compared and no VM differs.
 All progress is in the database, so a new leader continues with the sources that are left.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter, defaultdict
@@ -16,7 +14,6 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from itertools import count
-from typing import TypeVar
 
 import msgspec
 import structlog
@@ -69,7 +66,6 @@ MOUNTS_MAX = 64
 EAGER_READERS = 3
 """How many hosts try to read a shared datastore before their own VMs are compared without it."""
 
-T = TypeVar("T")
 
 _log = structlog.get_logger()
 
@@ -287,7 +283,7 @@ class Comparer:
             async with self._deciding:
                 await self._changes.decide(sources.await_hosts, later)
 
-    async def _ask(self, host: str, query: Query, answer: type[T]) -> T:
+    async def _ask[T](self, host: str, query: Query, answer: type[T]) -> T:
         """Return the details of a host's result as an ``answer``, or raise ``Unreachable``."""
         timeouts = self._changes.services.config.timeouts
         factor = max(timeouts.factor(name) for name in ("ssh", "libvirt", "mount"))

@@ -3,15 +3,14 @@
 The *loops* are background tasks, such as the scheduler and the host monitor.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, cast
 
 from oned.agent.protocol import Query, Result, Token
-from oned.constants import LEVEL
+from oned.base.constants import LEVEL
+from oned.base.errors import NotLeader
 from oned.controller import (
     activator,
     checker,
@@ -45,7 +44,6 @@ from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
 from oned.controller.witnesses import AskingDriver, Shell, Witnesses
-from oned.errors import NotLeader
 from oned.model import comparison, takeover
 from oned.model.activation import SURVEY, Phase
 from oned.model.calls.data_migrations import PROGRESS

@@ -4,8 +4,6 @@ A data migration converts stored rows, in batches, after an upgrade has raised t
 version of its stored data). See ``oned.model.calls.data_migrations``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 

@@ -1,12 +1,10 @@
 """Finds new hosts for the VMs of a fenced host."""
 
-from __future__ import annotations
-
 import asyncio
 
 import structlog
 
-from oned.errors import NotLeader
+from oned.base.errors import NotLeader
 from oned.model.calls.failures import Failure
 from oned.resources.vms.guest import monitoring
 from oned.resources.vms.ha import evacuation

@@ -6,8 +6,6 @@ The results are collected in three lists: ``findings``, ``on_request`` (findings
 a user's request runs), and ``skipped`` (tests that could not be run).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field

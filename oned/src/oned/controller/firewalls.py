@@ -4,8 +4,6 @@ A *firewall round* sends a host its rule set, and then *confirms* it: stores whi
 (filtered NICs) the host has loaded.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field

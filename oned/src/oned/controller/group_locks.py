@@ -5,8 +5,6 @@ ticket that identifies the request. The leader stores the holder, and polls its 
 ticket is no longer in use.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """Polls hosts for the results of the commands that run in guests."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 

@@ -1,11 +1,8 @@
 """Runs the queued jobs of each hook in order. A job stays queued until its result is in the log."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TypeAlias
 
 import structlog
 
@@ -21,7 +18,7 @@ from oned.resources.hooks.model import Hook
 from oned.resources.hooks.queue import QUEUE, Job, Queued
 from oned.transactions.changes import Changes
 
-Execute: TypeAlias = Callable[[Invocation, Target | None], Awaitable[Outcome]]
+type Execute = Callable[[Invocation, Target | None], Awaitable[Outcome]]
 
 HEAD_START_SECONDS = 0.1
 """An idle hook waits this long, so that the caller gets its answer first, as in OpenNebula."""

@@ -4,8 +4,6 @@ The other servers are asked to try a silent host first. An *objection* is a reas
 yet, for example that one of them reaches it. Nothing runs while all hosts answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import defaultdict

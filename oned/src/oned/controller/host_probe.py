@@ -4,8 +4,6 @@ The results keep the leader from fencing a host that only it cannot reach, and s
 fit to lead. ``oned.fitness.hosts`` schedules the logins and evaluates them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
@@ -15,7 +13,7 @@ from functools import partial
 import structlog
 
 from oned.agent.protocol import Token
-from oned.background import until_tick
+from oned.base.background import until_tick
 from oned.controller.drivers.interface import (
     Connection,
     LoginDriver,

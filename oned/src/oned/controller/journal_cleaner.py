@@ -1,7 +1,5 @@
 """Lets the hosts delete the journals of terminated VMs and deleted images."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 

@@ -1,10 +1,8 @@
 """Stores the last leap (a sudden jump) of the zone's time, which is otherwise only in memory."""
 
-from __future__ import annotations
-
 import asyncio
 
-from oned.background import until_tick
+from oned.base.background import until_tick
 from oned.model import leaps, standby
 from oned.model.tables.levels import Level
 from oned.transactions.changes import Changes

@@ -6,8 +6,6 @@ host's name and its driver.
 A new leader's first logins to hosts wait in a rate-limited *login queue*, unless they are urgent.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress

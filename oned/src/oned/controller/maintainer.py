@@ -3,16 +3,14 @@
 All progress is in the database, so the next leader simply continues.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Hashable
 
 import structlog
 
+from oned.base.errors import NotLeader
 from oned.controller.rescheduler import PAUSE_SECONDS
 from oned.controller.scheduler import PAUSE_FACTOR, RETRY_SECONDS
-from oned.errors import NotLeader
 from oned.model.calls.failures import Failure
 from oned.resources.hosts.maintenance import MAINTENANCES, Maintenance
 from oned.resources.vms.scheduler import emptying, rescheduling

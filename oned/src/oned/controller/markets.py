@@ -3,13 +3,10 @@
 A *market round* is one such poll. Nothing else contacts a marketplace from a server.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import TypeVar
 
 import msgspec
 
@@ -43,8 +40,6 @@ MISSING_ROUNDS = 3
 _BATCH = 16
 _PAGES_MAX = 100
 """The most pages of a bucket's listing, each with 1000 objects."""
-
-T = TypeVar("T")
 
 
 class Markets:
@@ -208,6 +203,6 @@ async def _list(market: Marketplace) -> listing.Listing:
     return await asyncio.to_thread(listing.parse, content, site)
 
 
-def _batches(items: Sequence[T]) -> Iterator[Sequence[T]]:
+def _batches[T](items: Sequence[T]) -> Iterator[Sequence[T]]:
     """Split ``items`` into consecutive slices of at most ``_BATCH``."""
     return (items[start : start + _BATCH] for start in range(0, len(items), _BATCH))

@@ -1,15 +1,13 @@
 """Metrics of orders and host fencing. Their names are stable: see ``docs/reference/metrics.md``."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
 from prometheus_client import CollectorRegistry, Gauge
 
+from oned.base.errors import OnedError
 from oned.controller.host_fencing import Summary
-from oned.errors import OnedError
 from oned.resources.hosts.fences import Phase
 
 

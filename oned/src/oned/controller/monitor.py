@@ -4,8 +4,6 @@ Reports are kept in memory, and only changes are written to the database. A *los
 cannot be reached.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable

@@ -4,14 +4,12 @@ A *network sweep* goes through a changed network's VMs and gives each an *update
 the status of its update. Both are in tables, so the next leader continues the work.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 
 import structlog
 
-from oned.errors import NotLeader
+from oned.base.errors import NotLeader
 from oned.model.tables.row_changes import RowChange
 from oned.resources.networks import updates
 from oned.resources.networks.updates import MARKS, SWEEPS, UPDATING

@@ -1,7 +1,5 @@
 """A rate limiter that spaces out work which would otherwise all begin at the same moment."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 

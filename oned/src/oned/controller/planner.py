@@ -3,11 +3,9 @@
 All progress is in the database, so the next leader simply continues.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
-from typing import TypeVar, cast
+from typing import cast
 
 from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
@@ -16,8 +14,6 @@ from oned.resources.vms.scheduler import planning, plans
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.scoring import Sliced
 from oned.transactions.changes import Changes
-
-T = TypeVar("T")
 
 TABLE = PLANS.name
 POLL_SECONDS = 0.25
@@ -94,7 +90,7 @@ class Planner:
         await changes.decide(plans.settle, oid)
 
 
-async def _finish(work: Sliced[T]) -> T:
+async def _finish[T](work: Sliced[T]) -> T:
     """Run a generator to its end and return its value, yielding to the event loop after each
     step.
     """

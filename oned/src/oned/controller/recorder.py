@@ -3,8 +3,6 @@
 Committing an order's result *closes* it.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result
 from oned.controller.batcher import Batcher
 from oned.controller.tasks import Tasks

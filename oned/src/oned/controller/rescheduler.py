@@ -3,14 +3,12 @@
 Each such VM has a *reschedule mark*, a row in a table, so the next leader continues.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import structlog
 
+from oned.base.errors import NotLeader
 from oned.controller.scheduler import PAUSE_FACTOR
-from oned.errors import NotLeader
 from oned.model.calls.failures import Failure
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers

@@ -1,7 +1,5 @@
 """Deletes the data that is older than RETENTION allows."""
 
-from __future__ import annotations
-
 import asyncio
 
 import structlog

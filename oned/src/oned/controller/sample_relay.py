@@ -4,18 +4,16 @@ Each batch names the one before it, also across leaders. A server that finds tha
 copies them from a peer's file, one page at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from contextlib import suppress
-from typing import Annotated, Protocol, TypeAlias
+from typing import Annotated, Protocol
 
 import msgspec
 import structlog
 
-from oned.background import Supervisor, until_tick
-from oned.errors import StorageError
+from oned.base.background import Supervisor, until_tick
+from oned.base.errors import StorageError
 from oned.model.samples import QUEUE_MAX, Sample
 from oned.model.tables import zone_history
 from oned.storage.sample_file import Position, SampleFile, position, position_before
@@ -31,7 +29,7 @@ _CLOCK_SKEW_SECONDS = 3600
 
 _log = structlog.get_logger()
 
-_Time: TypeAlias = Annotated[float, msgspec.Meta(ge=0, le=2**40)]
+type _Time = Annotated[float, msgspec.Meta(ge=0, le=2**40)]
 
 
 class _Batch(msgspec.Struct, tag="batch"):
@@ -55,7 +53,7 @@ class _Page(msgspec.Struct, tag="page"):
     samples: list[Sample]
 
 
-_Message: TypeAlias = _Batch | _PageRequest | _Page
+type _Message = _Batch | _PageRequest | _Page
 _DECODER: msgspec.msgpack.Decoder[_Message] = msgspec.msgpack.Decoder(_Message)
 
 

@@ -4,8 +4,6 @@ A *visit* is one attempt to run the due actions of a VM or job, whose ID is ``oi
 planned in memory. Only the tables say whether an action has run.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable
@@ -15,7 +13,7 @@ from functools import cache
 import structlog
 
 from oned.agent.backoff import Backoff
-from oned.errors import NotLeader
+from oned.base.errors import NotLeader
 from oned.fitness.clocks import is_future
 from oned.model.calls.call import Call
 from oned.model.tables.table import Table

@@ -5,15 +5,13 @@ that fit nowhere are retried after changes, in one *pass* for each owner. A *sch
 a queue of VMs that is fair between owners.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 
 import structlog
 
-from oned.errors import NotLeader, OnedError
+from oned.base.errors import NotLeader, OnedError
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State

@@ -3,8 +3,6 @@
 An order's ``Progress`` is the in-memory status that users see.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, nullcontext

@@ -3,8 +3,6 @@
 Each piece of work holds a *work slot* of a pool. A key, such as the host, selects the pool.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Hashable

@@ -1,16 +1,14 @@
 """Runs the leader's background tasks, each under a key, until its Raft term ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable
 from functools import partial
 
 import structlog
 
-from oned.background import Retry, Supervisor
-from oned.clock_and_rng import SYSTEM
-from oned.errors import OnedError
+from oned.base.background import Retry, Supervisor
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import OnedError
 from oned.model.calls.failures import Failure
 from oned.transactions.fair_scheduling import Turns, Work
 

@@ -7,23 +7,20 @@ A host is a *witness* of two facts, which ``oned.resources.zone.restores.testimo
   mark beyond the log proves a revert: the zone's data was rolled back.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from contextlib import nullcontext, suppress
-from typing import TypeAlias
 
 from oned.agent.protocol import Order, Query, Report, Result, Token
+from oned.base.errors import StorageError
 from oned.controller.drivers.interface import Connection, Driver, TokenRejected, Unreachable
-from oned.errors import StorageError
 from oned.model.tables import attributes
 from oned.node import Node
 from oned.resources.zone.restores import copies, original, reverts, takeovers, testimony
 from oned.transactions.changes import Changes
 from oned.transactions.services import Followed
 
-Shell: TypeAlias = Callable[[str, str], Awaitable[str]]
+type Shell = Callable[[str, str], Awaitable[str]]
 """Runs a script on a machine, and returns its output or raises ``Unreachable``."""
 
 SURVEY_SECONDS = 25

@@ -3,8 +3,6 @@
 The state is only in memory: a new leader rebuilds it by probing the other zones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from oned.model.federation import membership

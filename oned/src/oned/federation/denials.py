@@ -1,7 +1,5 @@
 """Delivers this zone's denials to the federation's master, which may be this zone by now."""
 
-from __future__ import annotations
-
 from oned.federation.peers import Peers
 from oned.federation.slave import Slave
 from oned.model.accounts.denials import DENIALS, Denial

@@ -4,8 +4,6 @@ A *federation probe* exchanges epochs, addresses, expulsions and successions (si
 certificates) with another zone. A *shared write* changes rows that all zones have, such as users.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
@@ -14,8 +12,8 @@ from functools import partial
 import msgspec
 import structlog
 
+from oned.base.errors import OnedError, StorageError
 from oned.controller.tasks import Tasks
-from oned.errors import OnedError, StorageError
 from oned.federation import successor
 from oned.federation.denials import Denials
 from oned.federation.forwarding import Forwarding

@@ -5,8 +5,6 @@ the reply says that it did not run. If the master cannot take a call that only r
 zone stores it as a denial, which takes effect here and is delivered later.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
@@ -14,7 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from oned.errors import NotLeader, OutcomeUnknown, ProposalError
+from oned.base.errors import NotLeader, OutcomeUnknown, ProposalError
 from oned.federation.denials import Denials
 from oned.federation.master import Master
 from oned.federation.peers import Peers

@@ -7,11 +7,9 @@ becomes a slave, and carries out the plan.
 Each step can be retried. Nothing changes in either zone before the application.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 import structlog
 from msgspec.structs import replace
@@ -40,15 +38,13 @@ from oned.model.federation.messages import (
 from oned.resources.federation import admission, certificates, comparison, joining, settling
 from oned.transactions.changes import Changes
 
-T = TypeVar("T")
-
-Ask: TypeAlias = Callable[[Token, Question], Awaitable[Answer]]
+type Ask = Callable[[Token, Question], Awaitable[Answer]]
 """Sends a question to the zone that a token names."""
 
 _log = structlog.get_logger()
 
 
-async def decided(changes: Changes, decision: Callable[..., T], *arguments: Any) -> T:
+async def decided[T](changes: Changes, decision: Callable[..., T], *arguments: Any) -> T:
     """Run ``decision(call, *arguments)`` as a transaction, and return its result."""
     results: list[T] = []
 

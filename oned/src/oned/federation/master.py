@@ -5,15 +5,13 @@ log records after a slave's *federation cursor*, and with a *scan* position also
 snapshot. With a survey, a master that was restored from a backup asks for a slave's rows.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import assert_never
 
 from msgspec import Struct
 
-from oned.errors import NotLeader, ProposalError, TemplateError
+from oned.base.errors import NotLeader, ProposalError, TemplateError
 from oned.federation import joins
 from oned.federation.peers import Peers
 from oned.federation.recovery import Surveyor

@@ -1,7 +1,5 @@
 """Federation metrics. Their names are a public interface: see ``docs/reference/metrics.md``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any

@@ -3,8 +3,6 @@
 A zone refuses this one if either does not trust the other's certificate.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Sequence
@@ -13,7 +11,7 @@ from contextlib import suppress
 import structlog
 from msgspec.structs import replace
 
-from oned.errors import ProposalError
+from oned.base.errors import ProposalError
 from oned.federation.awareness import Awareness
 from oned.model.accounts import protection
 from oned.model.calls.failures import Failure

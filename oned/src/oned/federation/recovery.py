@@ -5,14 +5,12 @@ rows. ``Findings`` has the result. The master then copies the differing rows fro
 slave with the newest ones.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 
 import structlog
 
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from oned.federation.peers import PROBE_SECONDS, Peers
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User

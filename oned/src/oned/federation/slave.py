@@ -1,14 +1,12 @@
 """Replicates the federation's shared rows from the master into this slave zone."""
 
-from __future__ import annotations
-
 import asyncio
 
 import structlog
 from msgspec.structs import replace
 
 from oned.agent.backoff import Backoff
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from oned.federation import joins
 from oned.federation.master import WAIT_SECONDS
 from oned.federation.peers import Peers

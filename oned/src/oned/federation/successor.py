@@ -3,8 +3,6 @@
 The URL changes when the zone's standby, its copy at another site, is promoted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.federation.peers import Peers

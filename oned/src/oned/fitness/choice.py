@@ -3,8 +3,6 @@
 A *rival* is another voter, and so a possible successor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -6,14 +6,12 @@ and a ``Memory`` is the belief in a form that can be saved and sent. ``oned.fitn
 decides which jumps the belief follows. See docs/explanation/clocks.md.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from oned.clock_offsets import NO_OFFSETS, ClockOffsets
+from oned.base.clock_offsets import NO_OFFSETS, ClockOffsets
 from oned.fitness.impairments import CLOCK, Finding, Severity
 from oned.fitness.problems import CLOCK_HELD
 from oned.fitness.reports import FRESH_SECONDS
@@ -56,7 +54,7 @@ def is_future(time: float, now: float) -> bool:
 
 
 class Machine(Protocol):
-    """A server's own clocks: see ``oned.clock_and_rng.Sources``."""
+    """A server's own clocks: see ``oned.base.clock_and_rng.Sources``."""
 
     def now(self) -> float:
         """Return the monotonic time in seconds."""

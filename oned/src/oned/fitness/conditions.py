@@ -3,19 +3,17 @@
 Each ``of_x`` function yields a ``Finding`` for each standing problem in one part of the status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime
-from typing import Any, TypeAlias
+from typing import Any
 from urllib.parse import urlsplit
 
 from oned.fitness import problems
 from oned.fitness.impairments import Finding, Severity, listed
 from oned.fitness.reports import FRESH_SECONDS
 
-Section: TypeAlias = Mapping[str, Any]
+type Section = Mapping[str, Any]
 
 LAG_MAX = 1000
 SILENT_MASTER_SECONDS = 60

@@ -1,7 +1,5 @@
 """Detects partial partitions: two running servers that could not exchange votes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from oned.fitness.impairments import PEERS, Finding, listed

@@ -11,8 +11,6 @@ It counts only where there is evidence that an answer is due.
 The leader also calls the API through the address, and the followers in its subnet connect to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple

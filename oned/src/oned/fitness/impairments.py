@@ -4,8 +4,6 @@ An impaired leader automatically transfers leadership to a fitter server. Status
 console, conditions and the manual all come from this list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import IntEnum

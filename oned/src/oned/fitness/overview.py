@@ -3,12 +3,10 @@
 Users see it as ``fitness`` in ``/status``, and through ``one.zone.fitness``.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 
-from oned.advice import Installation
+from oned.base.advice import Installation
 from oned.fitness.impairments import Finding, Severity
 from oned.fitness.problems import Concern
 

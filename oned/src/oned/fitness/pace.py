@@ -4,8 +4,6 @@ A thread of the server feeds each probe with samples. The event loop calls ``fac
 to send to the peers, and ``judge`` with the peers' figures by name.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from statistics import fmean

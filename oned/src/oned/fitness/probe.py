@@ -4,20 +4,15 @@ A probe returns a ``Finding`` for each problem that it detects. It may exchange 
 measurements, with the same probe on the other servers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
-from typing import Generic, TypeVar
 
 from oned.fitness.impairments import Finding
-
-F = TypeVar("F")
 
 FACTS_BYTES = 256 << 10
 """The most that one probe may share. It is sent to every peer each second."""
 
 
-class Probe(Generic[F]):
+class Probe[F]:
     """Checks one aspect of a server, on leaders and followers alike.
 
     ``facts`` and then ``judge`` are called once a second on the event loop, and must not block.

@@ -5,8 +5,6 @@ from these declarations. A probe reports a problem by returning ``found`` from i
 the impairments among them can move the leader.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, auto
 

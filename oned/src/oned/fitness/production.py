@@ -5,8 +5,6 @@ step that fits their installation as its remedy. So the lists of servers that di
 different releases, are merged like any other, and each lack keeps its series in ``oned_problem``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -4,9 +4,7 @@ A problem's declaration has its remedy for bare metal. For servers of earlier re
 keeps its own copy of some texts for Kubernetes, and a test compares them.
 """
 
-from __future__ import annotations
-
-from oned.advice import Advice, Installation
+from oned.base.advice import Advice, Installation
 from oned.fitness import problems
 from oned.manual import cite
 

@@ -1,7 +1,5 @@
 """Defines the fitness report that a server sends its peers each second, outside the Raft log."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from oned.fitness.impairments import Finding

@@ -4,8 +4,6 @@ A leader steps down only for servers that have just shown that they sync faster.
 it keeps leading, and reports that writes have stalled.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
@@ -14,7 +12,7 @@ from enum import Enum, auto
 from oned.fitness.pace import SYNC_SECONDS
 from oned.raft.timing import NOT_YET
 
-PATIENCE_SECONDS = 0.8
+MAX_WAIT_SECONDS = 0.8
 """How long a leader waits for one sync before it compares its disk with its followers'."""
 
 TIMES_SLOWER = 4
@@ -112,7 +110,7 @@ class DiskComparison:
         if not has_successor:
             return Verdict.WAIT
         slowest = recent[0][1] if recent else 0.0
-        if now < began + syncs * max(PATIENCE_SECONDS, TIMES_SLOWER * slowest):
+        if now < began + syncs * max(MAX_WAIT_SECONDS, TIMES_SLOWER * slowest):
             self._tested_at = None
             return Verdict.WAIT
         if self._tested_at is None:
@@ -127,7 +125,7 @@ def is_shared(sync_seconds: Iterable[float], *, voters: int) -> bool:
 
     Another leader would then be no faster, and might not even get its votes.
     """
-    return max(sorted(sync_seconds)[: voters // 2 + 1], default=0.0) >= PATIENCE_SECONDS
+    return max(sorted(sync_seconds)[: voters // 2 + 1], default=0.0) >= MAX_WAIT_SECONDS
 
 
 def expected_seconds(own: float, peers: Iterable[float], *, voters: int) -> float:

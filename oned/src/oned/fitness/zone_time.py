@@ -6,11 +6,9 @@ the clocks shows immediately. A step of more than ``JUMP_SECONDS`` is a leap. A 
 plausible after a *stop*, during which the zone did not run, or as a short *pause* of the machines.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
-from oned.clock_offsets import Leap
+from oned.base.clock_offsets import Leap
 
 _DAY = 86400
 

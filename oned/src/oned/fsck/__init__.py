@@ -12,8 +12,6 @@ defines the results, and ``sizes`` measures VMs. Each other module checks one to
 ``check``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.fsck import backups, counters, hosts, leases, networks, orders, quotas, references, vms

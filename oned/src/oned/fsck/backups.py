@@ -1,7 +1,5 @@
 """Checks that VMs, their backups, backup jobs and the queue of backups agree."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator

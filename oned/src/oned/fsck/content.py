@@ -8,14 +8,12 @@ A *derived table* is one whose rows can be computed from the objects.
 
 # ruff: noqa: S608  # names of tables and columns come from the schema
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
-from oned.constants import CREDENTIAL_MIGRATIONS, LEVEL
+from oned.base.constants import CREDENTIAL_MIGRATIONS, LEVEL
 from oned.fsck import objects
 from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import VM, Key, Object, Unreadable
@@ -25,7 +23,7 @@ from oned.model.tables.entry import Reader, Row
 from oned.model.tables.levels import FIRST, Level
 from oned.model.tables.repairs import Delete, Guard, Put, Repair, Rewrite, SetText
 
-Progress: TypeAlias = Callable[[str, int, int], None]
+type Progress = Callable[[str, int, int], None]
 """Gets the name of a stage, the work done and the total."""
 
 _COLUMNS = {

@@ -1,7 +1,5 @@
 """Checks that no counter would give out an ID that is in use."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """What a check reports."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.tables.entry import Row

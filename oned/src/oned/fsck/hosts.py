@@ -3,8 +3,6 @@
 The expected values come from placements, the rows that record what a VM occupies on a host.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator

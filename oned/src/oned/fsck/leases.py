@@ -3,20 +3,18 @@
 A lease's holder is stored as one integer, its *holder code*.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from ipaddress import ip_address
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from oned.fsck.content import Content, Derived
 from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import NETWORK, NICS, ROUTER, VM, Items, Key
 from oned.model.access.acl import ObjectType
 
-Address: TypeAlias = tuple[int, int, int]
+type Address = tuple[int, int, int]
 """The IDs of a network and a range, and the index in that range."""
 
 _HELD = -1

@@ -1,7 +1,5 @@
 """Checks the VLAN IDs of networks, their reservations, and the ports of virtual routers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.fsck.content import Content, Derived

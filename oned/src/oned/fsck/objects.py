@@ -5,19 +5,15 @@ root element, plus selected nested elements. A ``Key`` is an object's table and 
 is raised for a malformed body.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from sys import intern
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from lxml import etree
 
 from oned.fsck.findings import Rows
 from oned.model.vm_states import State
-
-T = TypeVar("T")
 
 VM = "vm_pool"
 HOST = "host_pool"
@@ -150,11 +146,11 @@ class Items:
         """Return a child's text as a finite decimal number, or raise ``Unreadable``."""
         return self.read(name, _finite)
 
-    def read(self, name: str, parse: Callable[[str], T]) -> T:
+    def read[T](self, name: str, parse: Callable[[str], T]) -> T:
         """Return a child's text as converted by ``parse``. Raise ``Unreadable`` if that fails."""
         try:
             return parse(self.text(name))
-        except (ValueError, ArithmeticError):
+        except ValueError, ArithmeticError:
             shown = self.text(name)[:40]
             raise Unreadable(f'{self.key} has the invalid {name} "{shown}"') from None
 
@@ -243,6 +239,6 @@ def parse(key: Key, body: object) -> etree._Element:
     """Parse an object's XML and return the root element, or raise ``Unreadable``."""
     try:
         return etree.fromstring(str(body), _PARSER)
-    except (etree.XMLSyntaxError, ValueError):
+    except etree.XMLSyntaxError, ValueError:
         # The parser's message may quote the body, which can hold secrets.
         raise Unreadable(f"the body of {key} is not XML") from None

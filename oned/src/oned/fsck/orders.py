@@ -3,8 +3,6 @@
 An *open order* is a stored unit of work that a host has not completed yet.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 
@@ -27,7 +25,7 @@ def check(content: Content) -> Iterator[Finding]:
         try:
             order = json.loads(body)
             subject = Key(_SUBJECTS.get(order["kind"], ""), int(order["oid"]))
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             problem = "is unreadable"
         else:
             if not subject.table or subject.oid in content.pools[subject.table]:

@@ -4,8 +4,6 @@ A placement's role is home where the VM is, target where it is moving to, or ret
 yet to be cleaned up.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -4,12 +4,9 @@ A *usage metric* identifies one usage counter: the kind of quota, the ID of its 
 and the name of the limit, such as ("DATASTORE", "1", "SIZE").
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from decimal import Decimal
-from typing import TypeAlias
 
 from oned.fsck import objects, sizes
 from oned.fsck.content import Content
@@ -30,10 +27,10 @@ from oned.fsck.objects import (
 )
 from oned.model.tables.repairs import AddUsage, Delete
 
-Metric: TypeAlias = tuple[str, str, str]
+type Metric = tuple[str, str, str]
 """The kind of quota, the ID of its object or cluster, and the name of the limit."""
-Amounts: TypeAlias = Iterator[tuple[Metric, Decimal | int]]
-Usage: TypeAlias = defaultdict[tuple[Key, Metric], Decimal | int]
+type Amounts = Iterator[tuple[Metric, Decimal | int]]
+type Usage = defaultdict[tuple[Key, Metric], Decimal | int]
 
 _TABLES = {USER: "user_quotas", GROUP: "group_quotas"}
 _IN_ROWS = {"IMAGE": "RVMS", "NETWORK": "LEASES"}

@@ -4,8 +4,6 @@ A ``Link`` describes one such relation. For example, an image (the source) names
 target), which must list the image.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple

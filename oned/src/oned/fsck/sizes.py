@@ -1,7 +1,5 @@
 """How large a VM is, by its template."""
 
-from __future__ import annotations
-
 from math import ceil
 
 from oned.agent.protocol import disk_types

@@ -1,7 +1,5 @@
 """Checks the rows that belong to a VM: operation, history, groups and abridged XML for lists."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator

@@ -4,18 +4,13 @@ Our own parsers trust their input. These bodies are foreign, and ``onedb upgrade
 of them, so templates are rebuilt attribute by attribute.
 """
 
-from __future__ import annotations
-
-from typing import TypeAlias, TypeVar
-
 from lxml import etree
 
 from oned.model.access.permissions import LOCK_LEVELS
 from oned.model.pools.objects import READ_ONLY, PoolObject
 from oned.template import Attribute, Template, Vector
 
-T = TypeVar("T", bound=PoolObject)
-Element: TypeAlias = etree._Element  # noqa: SLF001
+type Element = etree._Element  # noqa: SLF001
 
 _PARSER = etree.XMLParser(
     resolve_entities=False,
@@ -73,7 +68,7 @@ def set_text(element: Element, tag: str, text: str) -> None:
     (etree.SubElement(element, tag) if child is None else child).text = text
 
 
-def build(model: type[T], element: Element) -> T:
+def build[T: PoolObject](model: type[T], element: Element) -> T:
     """Build an instance of ``model`` from its XML.
 
     ``element`` is changed: its templates and any read-only mark are removed, and its lock and

@@ -1,7 +1,5 @@
 """Runs an import of an OpenNebula database, and produces a report and a converted database."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import sqlite3

@@ -1,7 +1,5 @@
 """Finds the old drivers' settings files near the old oned.conf, and reports what they change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Without it, a VM of ``benchmarks.importing`` takes 20 % more CPU time.
 Any other form, such as an indented one, is left to ``bodies``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterable
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The findings of an import, each a problem with its remedy, and the report that lists them."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from dataclasses import dataclass, field

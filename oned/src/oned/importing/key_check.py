@@ -1,13 +1,11 @@
 """Checks that the given ``one_key`` decrypts the source's encrypted attributes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from oned import textfiles
+from oned.base import textfiles
 from oned.importing.findings import Finding, Severity
 from oned.importing.staging import SourceError
 from oned.model.pools import encryption

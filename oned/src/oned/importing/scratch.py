@@ -3,8 +3,6 @@
 It has the interface of a server's database, so the API's own code can read it.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Generator, Iterable
 from pathlib import Path
@@ -40,7 +38,7 @@ class Scratch:
         """Run a query, and return all its rows."""
         return self._connection.execute(sql, parameters).fetchall()
 
-    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row]:
         """Run a query, and yield its rows one by one."""
         yield from self._connection.execute(sql, parameters)
 

@@ -1,7 +1,5 @@
 """Converts the documents of OneFlow and OneKS to the format of OpenNebula 7.4."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

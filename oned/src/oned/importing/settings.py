@@ -1,19 +1,17 @@
 """Compares the old daemon's oned.conf with that of this server. No setting is copied."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import fields
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from oned import textfiles
+from oned.base import textfiles
+from oned.base.errors import ConfigError, TemplateError
 from oned.config import Config, names, parse_config
 from oned.config.declarations import METADATA, Group, Section, Single
 from oned.config.reader import MAXIMUM_SIZE
 from oned.config.settings import ALWAYS_ENCRYPTED, ENCRYPTED_SUFFIX, RESTRICTED_SUFFIX
-from oned.errors import ConfigError, TemplateError
 from oned.importing.findings import Finding, Severity
 from oned.importing.staging import SourceError
 from oned.model.common import checks

@@ -5,15 +5,13 @@ Names from the source never become SQL: only the tables and columns of ``TABLES`
 
 # ruff: noqa: S608  # the names are those of TABLES
 
-from __future__ import annotations
-
 import hashlib
 import sqlite3
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 
 BODY_BYTES_MAX = 16 << 20
 """MySQL's limit for the column."""

@@ -1,7 +1,5 @@
 """Checks that the rows to import are a complete OpenNebula database of a supported version."""
 
-from __future__ import annotations
-
 import re
 
 from oned.importing.staging import TABLES, SourceError, Staging

@@ -1,7 +1,5 @@
 """Maps a function over batches in forked processes, which inherit all that it refers to."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import signal
@@ -9,12 +7,9 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import BrokenExecutor, Future, ProcessPoolExecutor
-from typing import Any, TypeVar
+from typing import Any
 
-from oned.errors import OnedError
-
-B = TypeVar("B")
-R = TypeVar("R")
+from oned.base.errors import OnedError
 
 PROCESSES_MAX = 3
 """More would wait for the parent, which alone writes the database."""
@@ -22,7 +17,9 @@ PROCESSES_MAX = 3
 _inherited: list[Callable[[Any], Any]] = []
 
 
-def mapped(function: Callable[[B], R], batches: Iterable[B], *, is_large: bool) -> Iterator[R]:
+def mapped[B, R](
+    function: Callable[[B], R], batches: Iterable[B], *, is_large: bool
+) -> Iterator[R]:
     """Yield ``function(batch)`` for each batch, in order.
 
     Workers are forked only if ``is_large`` and there are several CPUs. Only a few batches are in

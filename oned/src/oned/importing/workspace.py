@@ -5,17 +5,15 @@ are kept in memory for later steps. A *workspace branch* is a copy of the worksp
 its results instead of writing them, so that it can run in another process.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from copy import copy
-from typing import Any, NamedTuple, TypeAlias, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
+from oned.base.errors import TemplateError
 from oned.config import Config
-from oned.errors import TemplateError
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Finding, Severity
@@ -34,8 +32,7 @@ from oned.model.tables.counters import OID_MAX
 from oned.model.tables.entry import Row, Statement
 from oned.model.tables.table import Layout
 
-T = TypeVar("T", bound=PoolObject)
-Progress: TypeAlias = Callable[[str, int, int], None]
+type Progress = Callable[[str, int, int], None]
 """Called with what is counted, how much is done, and the total (0 if unknown)."""
 
 NO_ACTION = "Nothing to do."
@@ -95,11 +92,11 @@ class Workspace:
         self._facts: Facts = target
         self._collected: list[Statement] | None = None
 
-    def held(self, model: type[T]) -> dict[int, T]:
+    def held[T: PoolObject](self, model: type[T]) -> dict[int, T]:
         """Return the held objects of a class by ID. The dict is not a copy."""
         return self._held[model]
 
-    def view(self, model: type[T], oid: int) -> T:
+    def view[T: PoolObject](self, model: type[T], oid: int) -> T:
         """Return the held object of class ``model`` with the ID ``oid``.
 
         Raise ``ValueError`` if there is none.
@@ -128,7 +125,7 @@ class Workspace:
         )
         return Draft(call)
 
-    def each(
+    def each[T: PoolObject](
         self,
         model: type[T],
         convert: Callable[[T, Element], None],
@@ -155,7 +152,7 @@ class Workspace:
                 convert(self.checked(oid, bodies.build(model, element)), element)
             self.count(kind.root, total)
 
-    def checked(self, oid: int, found: T) -> T:
+    def checked[T: PoolObject](self, oid: int, found: T) -> T:
         """Validate the parsed object ``found``, update its user and group names in place, and
         return it.
 

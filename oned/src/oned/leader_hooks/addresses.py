@@ -4,14 +4,12 @@ The inputs are a hook's arguments, an interface's addresses and the output of ``
 ``floating`` and ``vip`` carry out the plans.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 from oned.leader_hooks.resident import Side
 
 if TYPE_CHECKING:

@@ -5,14 +5,12 @@ annotation ``onezone.dev/term``, and never overwrites a later term. Together wit
 on ``resourceVersion``, this stops an old leader's late write from reverting the route.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from oned.errors import HookError
+from oned.base.errors import HookError
 
 __all__ = [
     "LEADER_ANNOTATION",

@@ -5,8 +5,6 @@ lifetime, which is renewed only while a majority confirms the leader. Two machin
 for at most one lifetime, and the new leader keeps announcing it until then.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from enum import StrEnum
@@ -14,8 +12,8 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from oned.background import Supervisor
-from oned.errors import HookError
+from oned.base.background import Supervisor
+from oned.base.errors import HookError
 from oned.leader_hooks.addresses import plan_puts, plan_removals
 from oned.leader_hooks.interfaces import Interfaces
 

@@ -4,8 +4,6 @@ A resident hook runs inside the daemon for as long as the server leads. A rehear
 *cause* of a failure. A *hook verdict* is the message about a failing hook.
 """
 
-from __future__ import annotations
-
 import math
 import time
 

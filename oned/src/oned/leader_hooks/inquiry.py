@@ -5,8 +5,6 @@ neighbour's cache entry for the floating IP. All calls may block in the kernel, 
 thread.
 """
 
-from __future__ import annotations
-
 import array
 import contextlib
 import socket

@@ -4,8 +4,6 @@ With ``CAP_NET_ADMIN`` and ``CAP_NET_RAW``, the server uses netlink and raw sock
 runs ``ip address`` and ``arping`` through ``sudo``, as OpenNebula's sudoers rules allow.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil
@@ -14,11 +12,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from ipaddress import IPv4Interface
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import structlog
 
-from oned.errors import HookError
+from oned.base.errors import HookError
 from oned.leader_hooks import neighbours, netlink
 from oned.leader_hooks.addresses import dependents
 from oned.leader_hooks.process import Result, execute
@@ -62,7 +60,6 @@ _NOTHING = IPv4Interface("0.0.0.0/32")
 _SYSCTL = Path("/proc/sys/net/ipv4/conf")
 _SYSCTL_IPV6 = Path("/proc/sys/net/ipv6/conf")
 _log = structlog.get_logger()
-_T = TypeVar("_T")
 
 
 class Interfaces:
@@ -217,7 +214,7 @@ class Interfaces:
         finally:
             self._thread.submit(question.close)
 
-    async def _kernel(self, work: Callable[..., _T], *arguments: object) -> _T:
+    async def _kernel[T](self, work: Callable[..., T], *arguments: object) -> T:
         """Return the result of ``work`` from the worker thread.
 
         Any ``OSError`` except ``PermissionError`` is raised as ``HookError``.
@@ -229,7 +226,7 @@ class Interfaces:
         except OSError as error:
             raise HookError(f"the kernel refuses an address: {error.strerror}") from error
 
-    async def run(self, work: Callable[..., _T], *arguments: object) -> _T:
+    async def run[T](self, work: Callable[..., T], *arguments: object) -> T:
         """Call a blocking function in this object's worker thread, and return its result."""
         return await asyncio.get_running_loop().run_in_executor(self._thread, work, *arguments)
 

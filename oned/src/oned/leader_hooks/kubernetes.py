@@ -11,8 +11,6 @@ would refuse them until the next leader has written it. Only a server that shuts
 itself, unless it has already been replaced.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ipaddress
@@ -27,10 +25,10 @@ from typing import TYPE_CHECKING, Any
 import aiohttp
 import structlog
 
-from oned import constants
 from oned.agent.backoff import Backoff
 from oned.agent.trust import client_context
-from oned.errors import ConfigError, HookError
+from oned.base import constants
+from oned.base.errors import ConfigError, HookError
 from oned.leader_hooks.endpoint_slice import (
     Keep,
     Me,

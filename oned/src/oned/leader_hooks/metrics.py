@@ -3,8 +3,6 @@
 Their names are a public interface: see ``docs/reference/metrics.md``.
 """
 
-from __future__ import annotations
-
 from prometheus_client import CollectorRegistry, Counter
 
 

@@ -9,8 +9,6 @@ announcement.
 The kernel takes 20 to 50 ms to close a packet socket, so open, send and close in a thread.
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import struct

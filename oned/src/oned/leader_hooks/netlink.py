@@ -6,8 +6,6 @@ An address with a lifetime is renewed twice a second. That takes 0.2 ms here and
 The calls block on the kernel's RTNL lock, which others may hold for a while. Run them in a thread.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl

@@ -1,7 +1,5 @@
 """Runs a program with bounded output, and kills it on timeout or cancellation."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -14,9 +12,9 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from oned import private
-from oned.background import Supervisor
-from oned.errors import HookError
+from oned.base import private
+from oned.base.background import Supervisor
+from oned.base.errors import HookError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -143,7 +141,7 @@ def why_not_executable(path: Path) -> str:
     try:
         if not stat.S_ISREG(path.stat().st_mode) or not os.access(path, os.X_OK):
             return "is not executable"
-    except (FileNotFoundError, NotADirectoryError, ValueError):
+    except FileNotFoundError, NotADirectoryError, ValueError:
         return "is missing"
     except OSError as error:
         return f"cannot be read ({error.strerror})"
@@ -207,6 +205,6 @@ def _signal_group(process: asyncio.subprocess.Process, number: int) -> bool:
     """Send a signal to a process's group. Return False if no member could receive it."""
     try:
         os.killpg(process.pid, number)
-    except (ProcessLookupError, PermissionError):
+    except ProcessLookupError, PermissionError:
         return False
     return True

@@ -1,12 +1,10 @@
 """Finds out whether a leader hook would work, without changing anything."""
 
-from __future__ import annotations
-
 import math
 import time
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from oned.errors import HookError
+from oned.base.errors import HookError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence

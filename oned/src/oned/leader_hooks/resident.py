@@ -1,7 +1,5 @@
 """The context that a hook gets, and the interface of hooks that run inside the daemon."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Protocol

@@ -9,8 +9,6 @@ A hook is an executable, or resident: it runs inside the daemon. An ``Occasion``
 term for which it runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math
@@ -21,10 +19,10 @@ from typing import TYPE_CHECKING, Protocol
 
 import structlog
 
-from oned import background
 from oned.agent.backoff import Backoff
-from oned.background import Supervisor
-from oned.errors import ConfigError, HookError
+from oned.base import background
+from oned.base.background import Supervisor
+from oned.base.errors import ConfigError, HookError
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.leader_hooks.floating import FloatingAddresses
 from oned.leader_hooks.health import HookHealth
@@ -48,7 +46,7 @@ ARGUMENTS_MAX = 49
 RETRY = Backoff(first=0.5, most=30.0)
 """Seconds between attempts of a failing hook, while its role lasts."""
 
-PATIENCE_SECONDS = 5.0
+MAX_WAIT_SECONDS = 5.0
 """How long an executable may keep running after its role has ended, before it is killed."""
 
 RESIDENT_SECONDS = 5.0
@@ -69,7 +67,7 @@ _log = structlog.get_logger()
 class _Runnable(Protocol):
     """A configured hook: resident or executable."""
 
-    patience: float
+    max_wait: float
 
     def addresses(self) -> tuple[Floating, ...]:
         """Return the floating IPs in the hook's arguments."""
@@ -85,7 +83,7 @@ class _Runnable(Protocol):
 class _ResidentHook:
     resident: Resident
     arguments: list[str]
-    patience: float = 0.0  # a leader hook runs until it is cancelled, so do not wait for it
+    max_wait: float = 0.0  # a leader hook runs until it is cancelled, so do not wait for it
 
     async def run(self, occasion: Occasion) -> None:
         await self.resident.run(self.arguments, occasion)
@@ -107,7 +105,7 @@ class _ResidentHook:
 class _Executable:
     path: Path
     arguments: list[str]
-    patience: float
+    max_wait: float
     floating: FloatingAddresses
     changed_ns: int | None = None
     stand_in: _StandIn | None = None
@@ -195,7 +193,7 @@ class HookRunner:
         floating: renews the addresses that an executable adds.
         report: called with the role and outcome (``success``, ``failed``, ``replaced``) of each
             run.
-        patience_seconds: see ``PATIENCE_SECONDS``.
+        max_wait_seconds: see ``MAX_WAIT_SECONDS``.
         retry: pauses between the attempts of a failing hook.
 
     Raises:
@@ -212,13 +210,13 @@ class HookRunner:
         residents: Mapping[str, Resident] | None = None,
         floating: FloatingAddresses | None = None,
         report: Callable[[str, str], None] = lambda _role, _outcome: None,
-        patience_seconds: float = PATIENCE_SECONDS,
+        max_wait_seconds: float = MAX_WAIT_SECONDS,
         retry: Backoff = RETRY,
     ) -> None:
         self._environment = environment
         self._server_id = server_id
         self._report = report
-        self._patience = patience_seconds
+        self._max_wait = max_wait_seconds
         self._retry = retry
         self._floating = floating or FloatingAddresses()
         if residents is None:
@@ -368,7 +366,7 @@ class HookRunner:
 
         ``raft/vip.sh`` gets a resident fallback for when sudo fails.
         """
-        hook = _Executable(path, arguments, self._patience, self._floating)
+        hook = _Executable(path, arguments, self._max_wait, self._floating)
         for script_name, name in ALIASES.items():
             if path.match(script_name) and name in self._residents and hook.addresses():
                 script = self._scripts.setdefault(path, SudoScript(path))
@@ -461,7 +459,7 @@ class HookRunner:
                     return
 
     async def _attempt(self, hook: _Runnable, occasion: Occasion) -> tuple[str, str | None]:
-        """Run a hook once. If a new role arrives, cancel it after ``hook.patience`` more seconds.
+        """Run a hook once. If a new role arrives, cancel it after ``hook.max_wait`` more seconds.
 
         Returns:
             The outcome, which is "success", "failed" or, if cancelled, "replaced"; and a failure's
@@ -472,8 +470,8 @@ class HookRunner:
         newer = tasks.awaited("next role", self._newer.wait())
         try:
             await asyncio.wait({run, newer}, return_when=asyncio.FIRST_COMPLETED)
-            if not run.done() and hook.patience:
-                await asyncio.wait({run}, timeout=hook.patience)
+            if not run.done() and hook.max_wait:
+                await asyncio.wait({run}, timeout=hook.max_wait)
         finally:
             newer.cancel()
             await _cancel(run)

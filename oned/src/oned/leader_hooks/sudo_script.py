@@ -4,15 +4,13 @@ Every version of OpenNebula's script does, and the package's unit forbids it. Us
 copies, so a checksum would not recognize them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from pathlib import Path
 
 import structlog
 
-from oned.errors import HookError
+from oned.base.errors import HookError
 from oned.leader_hooks.process import execute
 
 SCRIPT_BYTES = 256 << 10

@@ -8,16 +8,14 @@ The hook then starts or stops OpenNebula's services that run with the leader. If
 root, it uses ``sudo -n``, as the script does.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from typing import TYPE_CHECKING, Any
 
 import structlog
 
-from oned.background import Supervisor
-from oned.errors import HookError
+from oned.base.background import Supervisor
+from oned.base.errors import HookError
 from oned.leader_hooks import addresses
 from oned.leader_hooks.process import execute
 from oned.leader_hooks.resident import Side

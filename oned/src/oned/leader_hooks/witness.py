@@ -4,8 +4,6 @@ The *EndpointSlice mark* is an annotation with a committed Raft index on the lea
 ``oned.server.reverts`` compares it with the log.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -4,8 +4,6 @@
 tree out for a terminal. The web console builds its elements from the same tree.
 """
 
-from __future__ import annotations
-
 
 def cite(page: str) -> str:
     """Return the quoted command that opens ``page``, which is ``PAGE`` or ``PAGE#section``.

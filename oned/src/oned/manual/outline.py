@@ -4,8 +4,6 @@ The tree has only the tags that Markdown's own syntax produces. Comments and pic
 and any other HTML but ``<br>`` is text. So is a link that leads to no installed page or website.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ A page's *path* is that of its file below docs/, without ``.md``, such as ``how-
 of a path is a *name* of the page, such as ``tls``, unless an earlier page has the same ending.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Sequence

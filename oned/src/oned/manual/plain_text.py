@@ -3,8 +3,6 @@
 Prose is wrapped, and code never is. A link is followed by the name that opens its target.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterable, Sequence
@@ -59,7 +57,7 @@ def _table(rows: Sequence[Sequence[str]], width: int) -> str:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     if sum(widths) + 2 * (len(widths) - 1) <= width:
         ruled = [head, ["-" * size for size in widths], *body]
-        lines = ("  ".join(map(str.ljust, row, widths)).rstrip() for row in ruled)
+        lines = ("  ".join(map(str.ljust, row, widths, strict=False)).rstrip() for row in ruled)
         return "\n".join(lines).replace(_UNBROKEN, " ")
     records = []
     for first, *cells in body:

@@ -4,8 +4,6 @@ Until it is active, the hosts belong to the old daemon or to the original zone. 
 none of its loops, no hook is triggered, and calls that need a host are refused.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

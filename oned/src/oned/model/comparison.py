@@ -6,8 +6,6 @@ While the comparison is open, calls that could collide with an unknown VM wait o
 because a backup may be of any: a server that does not know them ignores them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum
 from hashlib import sha256

@@ -4,11 +4,9 @@ A leap is *undone* if the clocks were later set back again. Timestamps from a le
 rewritten. Billing and retention convert them on reading.
 """
 
-from __future__ import annotations
-
 import json
 
-from oned.clock_offsets import Leap
+from oned.base.clock_offsets import Leap
 from oned.fitness.clocks import is_future
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

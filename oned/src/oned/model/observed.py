@@ -1,7 +1,5 @@
 """The leader's latest data from hosts. It changes too often for the log, and decides nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Describes what each power action does to a VM, for the console and the commands' help."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -4,12 +4,10 @@ Every server keeps them outside the Raft log, and no replicated change depends o
 *current* sample is its latest, held in memory. An argument ``kind`` is ``HOST`` or ``VM``.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from operator import attrgetter
-from typing import ClassVar, TypeAlias
+from typing import ClassVar
 
 from msgspec import Struct
 
@@ -133,7 +131,7 @@ class VmSample(_Sample, tag=VM, frozen=True):
         return texts
 
 
-Sample: TypeAlias = HostSample | VmSample
+type Sample = HostSample | VmSample
 
 
 class Samples:

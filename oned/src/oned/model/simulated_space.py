@@ -3,8 +3,6 @@
 It stores no data, so it never fills up: its used space is shown, but no capacity check counts it.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Space
 
 SIZE_MB = 1024 * 1024

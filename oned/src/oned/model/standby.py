@@ -7,8 +7,6 @@ Both zones are inactive copies (``oned.model.activation``), and also read-only: 
 the standby differ from its primary, or be lost with the primary.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from oned.model.federation import membership

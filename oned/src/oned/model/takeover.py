@@ -4,8 +4,6 @@ The host may be wrong, so the zone stays active. It may be right, so the zone ne
 nor restarts a VM: its successor may be running them.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from oned.model.federation import membership

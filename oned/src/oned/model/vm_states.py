@@ -4,8 +4,6 @@ Quotas, host capacity and leases follow from the state alone. So no transition c
 something back, or give it back twice.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Any, NamedTuple, Self, cast
 

@@ -5,8 +5,6 @@ those, and earlier releases have stored them, so they are replaced only when the
 phrase completes "the host is …".
 """
 
-from __future__ import annotations
-
 import re
 
 ORDERS = {

@@ -1,15 +1,13 @@
 """Zones and the servers registered in them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import ClassVar
 from urllib.parse import urlsplit
 
+from oned.base.constants import PEER_PORT
 from oned.config.kinds import Endpoint, HostPort
-from oned.constants import PEER_PORT
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
 from oned.model.pools.elements import ID, NAME, TEMPLATE, Element, number

@@ -1,7 +1,5 @@
 """Tells whether this process can still open files and sockets."""
 
-from __future__ import annotations
-
 import errno
 import os
 import resource

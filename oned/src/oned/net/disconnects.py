@@ -10,8 +10,6 @@ Slow requests are polled, because the event loop does not watch a socket after i
 reading is paused. A quick request only costs an entry in a dictionary.
 """
 
-from __future__ import annotations
-
 import asyncio
 import select
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Finds the URL at which other machines reach this server, if none is configured."""
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 from contextlib import suppress

@@ -1,15 +1,11 @@
 """The server's event loop: uvloop, with a guard against closing a descriptor twice."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import uvloop
-
-T = TypeVar("T")
 
 
 class _Loop(uvloop.Loop):
@@ -30,7 +26,7 @@ class _Loop(uvloop.Loop):
                 sock.detach()
 
 
-def run(main: Coroutine[Any, Any, T]) -> T:
+def run[T](main: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine on a new loop, like ``asyncio.run``."""
     with asyncio.Runner(loop_factory=_Loop) as runner:
         return runner.run(main)

@@ -1,7 +1,5 @@
 """Fetches a small document from a site that an administrator has named."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable
@@ -11,7 +9,7 @@ import aiohttp
 from yarl import URL
 
 from oned.agent.trust import system_context
-from oned.constants import OPENNEBULA_VERSION
+from oned.base.constants import OPENNEBULA_VERSION
 
 _REDIRECTS_MAX = 3
 _HEADERS = {

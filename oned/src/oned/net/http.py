@@ -1,10 +1,8 @@
 """Extends aiohttp for all HTTP ports: limits on memory, half-closed clients, and 100-continue."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from aiohttp import HttpVersion11, StreamReader, web
 from aiohttp.http import RawRequestMessage
@@ -21,7 +19,7 @@ _TOO_LARGE = (
     b"X-One-Failure: refused\r\nConnection: close\r\n\r\n"
 )
 
-Route: TypeAlias = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+type Route = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
 
 def continuing(route: Route) -> Route:

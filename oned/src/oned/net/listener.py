@@ -5,8 +5,6 @@ a request is therefore evicted. Real clients send their request immediately, so 
 through. A new connection is refused only if all others are busy with requests.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ipaddress
@@ -16,12 +14,12 @@ import ssl
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Awaitable, Callable, Hashable
 from contextlib import suppress
-from typing import Any, TypeAlias
+from typing import Any
 
 import structlog
 from aiohttp import web
 
-from oned.background import Supervisor
+from oned.base.background import Supervisor
 from oned.net import protocols
 from oned.net.http import Handler
 
@@ -43,7 +41,7 @@ _REFUSAL = (
     b"Too many connections, try again\n"
 )
 
-Rejected: TypeAlias = Callable[[str], object]
+type Rejected = Callable[[str], object]
 """Called with the limit that was hit: ``connections`` or ``connections_by_address``."""
 
 _log = structlog.get_logger()
@@ -292,7 +290,7 @@ class Listener:
         for _ in range(ACCEPTS_IN_ROUND):
             try:
                 accepted, address = listening.accept()
-            except (BlockingIOError, InterruptedError, ConnectionAbortedError):
+            except BlockingIOError, InterruptedError, ConnectionAbortedError:
                 return
             except OSError as error:
                 if error.errno not in _EXHAUSTED:
@@ -397,7 +395,7 @@ class Listener:
             connection.transport, _ = await loop.connect_accepted_socket(
                 protocol, accepted, ssl=context, ssl_handshake_timeout=timeout
             )
-        except (OSError, asyncio.CancelledError):  # as are SSLError and TimeoutError
+        except OSError, asyncio.CancelledError:  # as are SSLError and TimeoutError
             accepted.close()
             self._by_protocol.pop(handler, None)  # a failed handshake reports no lost connection
             self._forget(connection)

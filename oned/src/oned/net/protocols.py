@@ -1,7 +1,5 @@
 """Tells TLS from plain HTTP on one port, by the first byte that a client sends."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket

@@ -7,8 +7,6 @@ Like the C library's resolver, the two instances belong to the process. Each has
 lookups for a thousand hosts delay neither those for servers nor the event loop's thread pool.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import math
@@ -27,10 +25,10 @@ import msgspec
 import structlog
 from aiohttp.abc import AbstractResolver, ResolveResult
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki.files import PRIVATE, write
 
-PATIENCE_SECONDS = 0.1
+MAX_WAIT_SECONDS = 0.1
 """How long the lookup of a known name may take before its last addresses are used."""
 
 HANG_SECONDS = 2.0
@@ -152,7 +150,7 @@ class Resolver:
     async def resolve(self, host: str, *, max_age: float = 0.0) -> Resolved:
         """Return a name's addresses from DNS, or the remembered ones if DNS fails or is slow.
 
-        With remembered addresses, this waits at most ``PATIENCE_SECONDS``. An answer is reused for
+        With remembered addresses, this waits at most ``MAX_WAIT_SECONDS``. An answer is reused for
         ``max_age`` seconds.
 
         Raises:
@@ -162,10 +160,10 @@ class Resolver:
         if name is None or not name.addresses:
             return Resolved(await self.look_up(host))
         self.refresh(host, max_age=0.0 if name.failure else max_age)
-        patience = name.asked_at + PATIENCE_SECONDS - time.monotonic()
-        if (lookup := name.lookup) is not None and patience > 0 and not name.was_slow:
+        max_wait = name.asked_at + MAX_WAIT_SECONDS - time.monotonic()
+        if (lookup := name.lookup) is not None and max_wait > 0 and not name.was_slow:
             with suppress(TimeoutError):
-                async with asyncio.timeout(patience):
+                async with asyncio.timeout(max_wait):
                     await asyncio.wrap_future(lookup)
         with self._lock:
             is_late = lookup is not None and name.lookup is lookup
@@ -220,7 +218,7 @@ class Resolver:
             with self._lock:
                 lookup = name.lookup
                 name.failure = failure
-                name.was_slow = time.monotonic() - name.asked_at > PATIENCE_SECONDS
+                name.was_slow = time.monotonic() - name.asked_at > MAX_WAIT_SECONDS
                 self._remember(name, addresses or name.addresses)
                 name.lookup = None
             assert lookup is not None

@@ -3,8 +3,6 @@
 The other machine's kernel acknowledges data whatever the process there does.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 import struct
@@ -59,7 +57,7 @@ def keep_alive(connection: socket.socket, seconds: float) -> bool:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, interval)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, int(probing // interval))
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return True
 
@@ -70,7 +68,7 @@ def observe(connection: socket.socket | None) -> TcpState | None:
         return None
     try:
         info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
-    except (OSError, ValueError):  # uvloop's socket raises the latter once it is closed
+    except OSError, ValueError:  # uvloop's socket raises the latter once it is closed
         return None
     in_flight, data_ms, ack_ms, round_trip_us, deviation_us, received, unsent, window = (
         _TCP_INFO.unpack(info.ljust(_TCP_INFO.size, b"\0"))

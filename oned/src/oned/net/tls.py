@@ -7,8 +7,6 @@ or not valid now is rejected, and the previous one stays in use.
 Removing a CA is the only form of revocation, so it closes the peer connections that trusted it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import ssl
@@ -24,8 +22,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from oned.agent import pem
-from oned.background import Supervisor, until_tick
-from oned.errors import PeerError
+from oned.base.background import Supervisor, until_tick
+from oned.base.errors import PeerError
 from oned.net import pki
 from oned.net.pki.files import check_pair, key_pem
 

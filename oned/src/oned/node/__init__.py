@@ -13,7 +13,7 @@ identity of one server's database. A leader adopts a server by assigning it its 
   ``call_channel``
 - waiting callers: ``pending_proposals``, ``pending_reads``, ``mirror_wait``
 - leadership: ``role_changes``, ``elections``, ``leaderless``, ``fitness``, ``disk_watch``
-- membership: ``admission``, ``lineage``, ``whereabouts``, ``membership``, ``adoption``,
+- membership: ``admission``, ``lineage``, ``address_conflicts``, ``membership``, ``adoption``,
   ``removal``, ``levels``
 - the database: ``group_commit``, ``database_jobs``, ``recovery``, ``corruption``, ``digests``,
   ``snapshots``, ``exports``

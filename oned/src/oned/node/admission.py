@@ -6,15 +6,13 @@ see ``oned.model.tables.recognition``. An empty server has no list of members ye
 from the first server with a certificate from its CA.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 
 import structlog
 
-from oned.background import Supervisor
-from oned.errors import PeerError, ProposalError, StorageError
+from oned.base.background import Supervisor
+from oned.base.errors import PeerError, ProposalError, StorageError
 from oned.model.tables import recognition, zone_history
 from oned.model.tables.entry import Change
 from oned.node.pending_proposals import Propose

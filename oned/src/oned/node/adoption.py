@@ -3,13 +3,11 @@
 Data is foreign if the leader does not accept it as the zone's: see ``lineage``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import structlog
 
-from oned.errors import ForeignDatabase, OnedError
+from oned.base.errors import ForeignDatabase, OnedError
 from oned.model.tables import zone_history
 from oned.node.group_commit import GroupCommit
 from oned.node.lineage import Lineage

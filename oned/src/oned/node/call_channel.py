@@ -5,14 +5,12 @@ connection, and is never sent again, so it runs at most once. If its caller leav
 closes, a read is cancelled, and a write runs to its end.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Awaitable, Callable
 
-from oned.background import Supervisor
-from oned.errors import OnedError
+from oned.base.background import Supervisor
+from oned.base.errors import OnedError
 from oned.node.connections import Connections, is_bound
 from oned.node.replica import Replica
 from oned.node.transport.call_streams import CALLS_MAX, MESSAGE_BYTES, CallStream, MessageId

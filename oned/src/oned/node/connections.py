@@ -1,7 +1,5 @@
 """The connections to the peers, as the parts of a node see them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oned.node.transport.links import Link

@@ -13,17 +13,14 @@ A *range* is a span of keys in one table. A *corruption verdict* is the leader's
 must replace its database.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
 
 import structlog
 
-from oned.errors import DatabaseDamaged, StorageError
+from oned.base.errors import DatabaseDamaged, StorageError
 from oned.node.connections import Connections, is_bound
 from oned.node.database_jobs import DatabaseJobs
 from oned.node.digests import Judgement, judge
@@ -52,7 +49,6 @@ MARGINS = (0, 16, 128, 1024)
 AWAITED_MAX = 8
 """Maximum requests waiting for their index. A leader sends one at a time."""
 
-Found = TypeVar("Found")
 
 _log = structlog.get_logger()
 
@@ -202,7 +198,7 @@ class CorruptionCheck:
         with suppress(StorageError):  # recovery handles it
             self._reply(awaited, await self._read(back, lambda: back.digest(which)))
 
-    async def _read(self, back: ReadBack, work: Callable[[], Found]) -> Found:
+    async def _read[Found](self, back: ReadBack, work: Callable[[], Found]) -> Found:
         """Run ``work`` in a thread, close ``back``, and record the time taken.
 
         Raises:

@@ -1,16 +1,12 @@
 """Runs blocking database work in threads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import Executor
 from contextlib import suppress
 from queue import SimpleQueue
 from threading import Thread
-from typing import Any, TypeVar
-
-Found = TypeVar("Found")
+from typing import Any
 
 
 class _WriterThread(Executor):
@@ -26,7 +22,7 @@ class _WriterThread(Executor):
         self._thread = Thread(target=self._serve, name="database", daemon=True)
         self._is_closed = False
 
-    def submit(self, work: Callable[[], Found], /) -> asyncio.Future[Found]:  # type: ignore[override]
+    def submit[Found](self, work: Callable[[], Found], /) -> asyncio.Future[Found]:  # type: ignore[override]
         """Queue ``work``, start the thread if needed, and return a future for the result.
 
         Raises:
@@ -85,15 +81,17 @@ class DatabaseJobs:
         self._writer = _WriterThread(self._loop)
         self._jobs: set[asyncio.Future[Any]] = set()
 
-    def write(self, work: Callable[[], Found]) -> asyncio.Future[Found]:
+    def write[Found](self, work: Callable[[], Found]) -> asyncio.Future[Found]:
         """Queue ``work`` for the writer thread."""
         return self._begin(self._writer, work)
 
-    def beside(self, work: Callable[[], Found]) -> asyncio.Future[Found]:
+    def beside[Found](self, work: Callable[[], Found]) -> asyncio.Future[Found]:
         """Run ``work`` in another thread, concurrently with writes."""
         return self._begin(None, work)
 
-    def _begin(self, thread: Executor | None, work: Callable[[], Found]) -> asyncio.Future[Found]:
+    def _begin[Found](
+        self, thread: Executor | None, work: Callable[[], Found]
+    ) -> asyncio.Future[Found]:
         """Submit ``work`` to an executor, and return its future, which ``ended`` waits for.
 
         If ``thread`` is None, the default thread pool is used.

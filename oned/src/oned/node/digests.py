@@ -1,7 +1,5 @@
 """Decides which databases differ, from the digests of one range at one log index."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from typing import NamedTuple

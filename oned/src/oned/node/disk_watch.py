@@ -4,8 +4,6 @@ A *disk wait* is a sync or other disk work in progress that blocks this server's
 the Raft state machine, which extends its timeouts while disks are slow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 
 from oned.fitness import problems, stalls
@@ -72,7 +70,7 @@ class DiskWatch(Probe[float]):
             return
         self._set_expectation(now, waited=now - wait.began)
         is_outpaced = not core.is_leading and self._fitness.has(DISK_SPEED.name)
-        limit = stalls.PATIENCE_SECONDS if is_outpaced else stalls.STALL_SECONDS
+        limit = stalls.MAX_WAIT_SECONDS if is_outpaced else stalls.STALL_SECONDS
         if now - wait.began >= wait.syncs * limit and not wait.is_stuck:
             wait.is_stuck = True
             self._reads.fail()
@@ -104,11 +102,11 @@ class DiskWatch(Probe[float]):
     def deadline(self, now: float) -> float:
         """Return when the current wait must be checked for being stuck.
 
-        That is its start, plus ``PATIENCE_SECONDS`` for each sync that it includes. Return
+        That is its start, plus ``MAX_WAIT_SECONDS`` for each sync that it includes. Return
         ``NEVER`` if there is no wait, or that time has passed.
         """
         wait = self._status.wait
-        due = NEVER if wait is None else wait.began + wait.syncs * stalls.PATIENCE_SECONDS
+        due = NEVER if wait is None else wait.began + wait.syncs * stalls.MAX_WAIT_SECONDS
         return due if due > now else NEVER
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:

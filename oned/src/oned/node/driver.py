@@ -4,8 +4,6 @@ A step is one iteration of this work, and a *write* is one database transaction 
 for.
 """
 
-from __future__ import annotations
-
 from oned.node.admission import Admission
 from oned.node.corruption import CorruptionCheck
 from oned.node.disk_watch import DiskWatch

@@ -1,7 +1,5 @@
 """The leaders that this server has seen since it started, for the console's timeline."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from oned.raft.types import NO_SERVER, ServerId, Term

@@ -1,12 +1,10 @@
 """The snapshot file that a leader sends. Streams share it, and can resume from it."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from pathlib import Path
 
-from oned.background import Supervisor
+from oned.base.background import Supervisor
 from oned.node.runtime import Exporter
 from oned.raft.types import Index
 from oned.storage.export import Export

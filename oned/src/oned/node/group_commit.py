@@ -6,18 +6,21 @@ Each disk wait is noted in the server's status, so that a stuck disk is detected
 deletes old records of the Raft log.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from functools import partial
-from typing import TypeVar
 
 import structlog
 
-from oned.errors import DatabaseDamaged, DatabaseFailed, NewerRelease, Nondeterminism, StorageError
-from oned.fitness.stalls import PATIENCE_SECONDS
+from oned.base.errors import (
+    DatabaseDamaged,
+    DatabaseFailed,
+    NewerRelease,
+    Nondeterminism,
+    StorageError,
+)
+from oned.fitness.stalls import MAX_WAIT_SECONDS
 from oned.node.database_jobs import DatabaseJobs
 from oned.node.metrics import Metrics
 from oned.node.replica import Replica
@@ -44,7 +47,6 @@ CHECKPOINT_PASSES = 4
 PURGE_RECORDS = 1_000
 """Maximum log records deleted in one step. The store also limits their bytes."""
 
-Found = TypeVar("Found")
 
 _log = structlog.get_logger()
 
@@ -145,7 +147,7 @@ class GroupCommit:
         status.last_sync_at = now
         # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
         status.wait = None
-        if seconds >= PATIENCE_SECONDS:
+        if seconds >= MAX_WAIT_SECONDS:
             _log.warning("the disk took long", seconds=round(seconds, 3))
 
     def _ended(
@@ -217,7 +219,7 @@ class GroupCommit:
             self._paused -= 1
             self._steps.schedule()
 
-    async def exclusively(self, work: Callable[[], Found], *, syncs: float = NEVER) -> Found:
+    async def exclusively[Found](self, work: Callable[[], Found], *, syncs: float = NEVER) -> Found:
         """Run ``work`` in the writer thread while no write is in progress.
 
         It may take ``syncs`` times as long as a sync before the disk counts as stuck.
@@ -247,7 +249,7 @@ class GroupCommit:
                     self._database_failed(error)
                     raise
 
-    def _run(self, work: Callable[[], Found], *, syncs: float) -> asyncio.Future[Found]:
+    def _run[Found](self, work: Callable[[], Found], *, syncs: float) -> asyncio.Future[Found]:
         """Queue ``work`` for the writer thread, and record it as a disk wait in the status.
 
         It may take ``syncs`` times as long as a sync before the disk counts as stuck.

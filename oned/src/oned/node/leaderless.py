@@ -1,7 +1,5 @@
 """Logs an error, with the likely cause, while the zone has no leader."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import structlog
@@ -10,7 +8,7 @@ from oned.node.connections import Connections
 from oned.node.replica import Replica
 from oned.raft.types import NO_SERVER
 
-PATIENCE = 3
+MAX_WAIT = 3
 """Election timeouts to wait before the first error. An election takes one or two."""
 
 AGAIN_SECONDS = 60.0
@@ -69,7 +67,7 @@ class Leaderless:
             self._told = False
         elif self._since is None:
             self._since = now
-            self._next = now + PATIENCE * core.options.election_timeout
+            self._next = now + MAX_WAIT * core.options.election_timeout
         elif now >= self._next and core.server_id in core.voters:
             self._next = now + AGAIN_SECONDS
             self._told = True

@@ -3,16 +3,14 @@
 The level is the version of the stored formats: see ``oned.model.tables.levels``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from typing import Any
 
 import structlog
 
-from oned.background import Supervisor
-from oned.errors import ProposalError
+from oned.base.background import Supervisor
+from oned.base.errors import ProposalError
 from oned.model import standby
 from oned.model.tables import levels
 from oned.node.connections import Connections

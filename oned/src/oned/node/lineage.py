@@ -13,15 +13,13 @@ Both sides check these before any vote or append counts. A peer is refused if it
 The leader repairs refused peers: see ``membership``.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 from enum import StrEnum
 
 import structlog
 
-from oned.errors import ForeignDatabase, StorageError, Superseded
+from oned.base.errors import ForeignDatabase, StorageError, Superseded
 from oned.model.tables import zone_history
 from oned.node.replica import Replica
 from oned.node.transport.codec import AppliedEntry, Hello, Holdings, Position, Remembered

@@ -1,7 +1,5 @@
 """Queues incoming Raft messages for the core, and routes outgoing ones."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 

@@ -15,14 +15,12 @@ configuration and the peers' handshakes.
 A peer is *refused* if its data does not belong to this zone or was rolled back: see ``lineage``.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import structlog
 
-from oned.background import Supervisor
-from oned.errors import ProposalError
+from oned.base.background import Supervisor
+from oned.base.errors import ProposalError
 from oned.model.tables.entry import Change
 from oned.node.admission import Admission
 from oned.node.connections import Connections, is_bound

@@ -1,7 +1,5 @@
 """Metrics of a node. Their names are stable: see ``docs/reference/metrics.md``."""
 
-from __future__ import annotations
-
 from prometheus_client import CollectorRegistry, Counter, Histogram
 
 from oned.telemetry import tallies

@@ -5,8 +5,6 @@ for it until it has caught up. Only callers wait here. Raft, its peers and the m
 disk never do. See ``oned.storage.mirror``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -5,8 +5,6 @@ Everything here runs on the event loop.
 A *Raft node* is one server's Raft state machine (the core), with its database and peer connections.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from contextlib import AbstractAsyncContextManager
@@ -16,8 +14,8 @@ from typing import Any
 
 import msgspec
 
-from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, StorageError
-from oned.fitness import outlook, production
+from oned.base.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, StorageError
+from oned.fitness import problem_list, production
 from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, Reader, encode
 from oned.node.admission import Admission
@@ -352,7 +350,7 @@ class Node:
         if self._status.trouble is None or self.settings.solo:
             return status
         # The Raft core has stopped, so only the peers' reports tell who leads now.
-        leader = outlook.leader_of(self.overview())
+        leader = problem_list.leader_of(self.overview())
         leader_id = NO_SERVER if leader is None else ServerId(leader.id)
         return status._replace(role=Role.FOLLOWER, leader_id=leader_id)
 
@@ -397,7 +395,7 @@ class Node:
         A full database is readable, but falls behind while another server leads.
         """
         if self.database == "full":
-            return self.settings.solo or outlook.leader_of(self.overview()) is None
+            return self.settings.solo or problem_list.leader_of(self.overview()) is None
         return self.database == "ok"
 
     def propose(
@@ -554,7 +552,7 @@ class Node:
     def report(self) -> dict[str, Any]:
         """Return ``/status``: see docs/reference/admin-api.md."""
         overview = self.overview()
-        concerns = outlook.gather(overview)
+        concerns = problem_list.gather(overview)
         return self._report.of_all() | {
             "fitness": msgspec.to_builtins(overview),
             "problems": msgspec.to_builtins(production.fold(concerns)),

@@ -4,16 +4,14 @@ The *lineage* check verifies that a server's database belongs to this zone, and 
 that it acknowledged.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import suppress
 
-from oned.errors import PeerError, StorageError
+from oned.base.errors import PeerError, StorageError
 from oned.fitness.reports import FitnessReport
 from oned.model import activation
 from oned.model.tables import levels
-from oned.node import whereabouts
+from oned.node import address_conflicts
 from oned.node.admission import Admission, not_a_member
 from oned.node.adoption import Adoption
 from oned.node.call_channel import CallChannel
@@ -123,13 +121,15 @@ class PeerHandler:
         """Return the Raft configuration, with any newer addresses from ``oned move``."""
         return self._settings.relocated(self._replica.core.configuration)
 
-    def _addresses(self, peer: str) -> whereabouts.Addresses:
+    def _addresses(self, peer: str) -> address_conflicts.Addresses:
         """Return the configured addresses of this server and ``peer``, which handshakes compare.
 
         The result is empty while this server's database is not the one registered for it.
         """
         disk = self._replica.store.state.disk
-        return whereabouts.believed(self._members(), own=self._settings.name, disk=disk, peer=peer)
+        return address_conflicts.believed(
+            self._members(), own=self._settings.name, disk=disk, peer=peer
+        )
 
     def remembers(self, name: str) -> Remembered | None:
         """Return the highest log position that a peer has acknowledged; None if unknown."""
@@ -156,7 +156,9 @@ class PeerHandler:
             if link.is_incoming and levels.supported(hello.supports) < level:
                 # A copy from before an upgrade does not fence itself. A member is dialled anyway.
                 raise Untold(f"{link.name} does not support zone level {level}: it may be a copy")
-            if reason := whereabouts.disagreement(self._addresses(link.name), hello.addresses):
+            if reason := address_conflicts.disagreement(
+                self._addresses(link.name), hello.addresses
+            ):
                 raise Untold(reason)
             link.is_located = True
         self._check_peer(link)

@@ -4,8 +4,6 @@ An entry that is in the log when leadership is lost is undecided. It succeeds if
 all, and fails if another entry is applied at its index.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable
@@ -13,7 +11,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from oned.errors import (
+from oned.base.errors import (
     Busy,
     MembershipPending,
     NotLeader,

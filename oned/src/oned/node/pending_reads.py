@@ -5,14 +5,12 @@ On a leader, a read waits until a quorum has answered a round of heartbeats. On 
 the request for that index, which several reads may share.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from oned.errors import Busy, NotLeader
+from oned.base.errors import Busy, NotLeader
 from oned.raft.leader_state import Leadership
 from oned.raft.reads import Reads
 from oned.raft.types import Index

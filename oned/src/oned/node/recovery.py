@@ -14,8 +14,6 @@ startup.
   Nothing is replaced until the zone lists this server as a member.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -24,7 +22,7 @@ from pathlib import Path
 import structlog
 
 from oned.agent.backoff import Backoff
-from oned.errors import (
+from oned.base.errors import (
     DatabaseDamaged,
     DatabaseFull,
     ForeignDatabase,

@@ -8,14 +8,12 @@ The server counts as removed until it has applied as much as that member had. On
 has added it again can bring it that far.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 
 import structlog
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.node.admission import not_a_member
 from oned.node.lineage import Lineage
 from oned.node.replica import Replica

@@ -1,7 +1,5 @@
 """A server's copy of the zone: its database, and the Raft core built from it."""
 
-from __future__ import annotations
-
 from oned.node.runtime import Runtime
 from oned.node.settings import Settings
 from oned.raft.log import Log

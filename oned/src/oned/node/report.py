@@ -1,7 +1,5 @@
 """Reports a node's state to the API and to ``/status``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

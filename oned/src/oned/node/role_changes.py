@@ -1,13 +1,11 @@
 """Transfers or gives up leadership, and reports role changes to callers, hooks and metrics."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 
 import structlog
 
-from oned.errors import OutcomeUnknown
+from oned.base.errors import OutcomeUnknown
 from oned.node.elections import Elections
 from oned.node.leaderless import Leaderless
 from oned.node.mailbox import Mailbox

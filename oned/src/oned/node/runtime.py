@@ -1,16 +1,14 @@
 """A node's dependencies on its machine, which the simulator replaces."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
 from oned.storage.export import Export, write_beside
 
-Exporter: TypeAlias = Callable[[Path, Path], Coroutine[Any, Any, Export]]
+type Exporter = Callable[[Path, Path], Coroutine[Any, Any, Export]]
 """Writes a snapshot of the database at the first path to a file at the second."""
 
 

@@ -1,7 +1,5 @@
 """Carries monitoring samples between members, outside the log. Frames may be lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.node.connections import Connections

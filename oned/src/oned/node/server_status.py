@@ -1,14 +1,12 @@
 """Tracks the health of a server and its database. Raft runs only while the state is RUNNING."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from oned.advice import Advice, here
-from oned.errors import DatabaseFailed, DatabaseFull, ForeignDatabase, StorageError, Superseded
+from oned.base.advice import Advice, here
+from oned.base.errors import DatabaseFailed, DatabaseFull, ForeignDatabase, StorageError, Superseded
 from oned.fitness import stalls
 from oned.raft.timing import NOT_YET
 

@@ -1,11 +1,9 @@
 """What a node is created with: its settings, and the callbacks that it notifies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from oned.advice import Installation
+from oned.base.advice import Installation
 from oned.config import Config
 from oned.model.tables.entry import Stamp
 from oned.model.tables.row_changes import RowChange

@@ -1,7 +1,5 @@
 """Sends snapshots from the leader, and receives and installs them on followers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
@@ -10,8 +8,8 @@ from typing import Any
 
 import structlog
 
-from oned.background import Supervisor
-from oned.errors import DatabaseDamaged, OnedError, PeerError, StorageError
+from oned.base.background import Supervisor
+from oned.base.errors import DatabaseDamaged, OnedError, PeerError, StorageError
 from oned.node.connections import Connections
 from oned.node.exports import Exports
 from oned.node.group_commit import GroupCommit

@@ -3,16 +3,14 @@
 A step feeds the Raft core its input, and carries out its output: see ``driver``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any
 
 import structlog
 
-from oned.background import Supervisor
-from oned.errors import StorageError
+from oned.base.background import Supervisor
+from oned.base.errors import StorageError
 from oned.node.server_status import ServerStatus, State
 from oned.raft.timing import NEVER
 

@@ -4,8 +4,6 @@ A follower promises its leader not to vote for another server for a while. The l
 during which it serves reads by itself, rests on these promises.
 """
 
-from __future__ import annotations
-
 from oned.raft import quorum
 from oned.raft.leader_state import Ending
 from oned.raft.messages import VoteReply, VoteRequest

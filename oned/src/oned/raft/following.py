@@ -4,8 +4,6 @@ With each round, a follower promises not to vote for another server during the l
 *read index* is a commit index that the follower must apply before it serves a read.
 """
 
-from __future__ import annotations
-
 from oned.raft.messages import AppendReply, AppendRequest, ReadIndexRequest, SnapshotOffer
 from oned.raft.state import State
 from oned.raft.timing import NOT_YET
@@ -158,7 +156,7 @@ def ask_for_readers(state: State, now: float) -> None:
         number = state.reads.sent(
             now,
             retry_seconds=state.options.heartbeat,
-            patience_seconds=state.options.election_timeout,
+            max_wait_seconds=state.options.election_timeout,
         )
         ask(state, number)
 

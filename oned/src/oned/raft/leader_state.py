@@ -6,8 +6,6 @@ one term into the next.
 A round that a quorum answers renews the lease: the time in which no other leader can be elected.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass

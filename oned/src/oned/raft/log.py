@@ -4,8 +4,6 @@
 compacted │ in storage only │ in memory (and in storage, once written)
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

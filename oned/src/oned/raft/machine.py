@@ -16,8 +16,6 @@ References are to "In Search of an Understandable Consensus Algorithm" (paper) a
 dissertation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oned.raft import elections, following, replication

@@ -1,9 +1,6 @@
 """The Raft messages, independent of their encoding and transport."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from oned.raft.types import Entry, Index, ServerId, Term
 
@@ -136,7 +133,7 @@ class ReadIndexReply:
     index: Index
 
 
-Message: TypeAlias = (
+type Message = (
     VoteRequest
     | VoteReply
     | AppendRequest

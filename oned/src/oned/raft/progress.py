@@ -5,8 +5,6 @@ Then it pipelines requests. If the entries that the server lacks are compacted, 
 snapshot.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from enum import Enum

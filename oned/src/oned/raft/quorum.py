@@ -1,13 +1,8 @@
 """Majorities: pure functions of sets and counts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
 from oned.raft.types import ServerId
-
-Comparable = TypeVar("Comparable", int, float)
 
 
 def majority(voters: int) -> int:
@@ -20,7 +15,9 @@ def is_quorum(granted: Iterable[ServerId], voters: frozenset[ServerId]) -> bool:
     return len(voters.intersection(granted)) >= majority(len(voters))
 
 
-def reached(values: Mapping[ServerId, Comparable], voters: frozenset[ServerId]) -> Comparable:
+def reached[Comparable: (int, float)](
+    values: Mapping[ServerId, Comparable], voters: frozenset[ServerId]
+) -> Comparable:
     """Return the largest value that a majority of voters has reached. A missing one counts as 0.
 
     For match indexes, this is the highest index on a quorum. For times of last contact, it is the

@@ -11,8 +11,6 @@ heartbeat piggybacks a question, which a later append request answers. That cost
 bounds the staleness of the follower's tables.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 
@@ -98,14 +96,14 @@ class Reads:
         """Whether an answer names an index that is not applied yet."""
         return bool(self._answers)
 
-    def sent(self, now: float, *, retry_seconds: float, patience_seconds: float) -> int:
+    def sent(self, now: float, *, retry_seconds: float, max_wait_seconds: float) -> int:
         """Record a new read index request for all waiting reads, and return its question's number.
 
         The caller sends the request. It is due for a retry after ``retry_seconds``, and fails after
-        ``patience_seconds``.
+        ``max_wait_seconds``.
         """
         self.outstanding = self.put(now)
-        self._give_up_at = now + patience_seconds
+        self._give_up_at = now + max_wait_seconds
         self.deadline = min(now + retry_seconds, self._give_up_at)
         return self.outstanding
 

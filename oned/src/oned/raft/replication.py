@@ -7,8 +7,6 @@ A new leader appends an empty entry, the *no-op*, and serves reads only after ap
 short time after a confirmed round, the lease, no other leader can be elected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oned.raft import elections, quorum

@@ -3,8 +3,6 @@
 A server is *initialised* once its database holds the zone's data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.raft.leader_state import Leadership

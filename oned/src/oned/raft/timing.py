@@ -1,7 +1,5 @@
 """The core's timeouts. All times are the caller's monotonic seconds."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

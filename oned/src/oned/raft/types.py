@@ -1,10 +1,8 @@
 """Raft's basic types: IDs, terms, entries, members and the hard state."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import Enum, IntEnum
-from typing import NamedTuple, NewType, TypeAlias
+from typing import NamedTuple, NewType
 
 ServerId = NewType("ServerId", int)
 """Id given by ``one.zone.addserver``; never reused within a zone. -1 while unknown or solo."""
@@ -115,7 +113,7 @@ class Entry:
     configuration: Configuration | None = None
 
 
-Proposal: TypeAlias = tuple[bytes, Configuration | None]
+type Proposal = tuple[bytes, Configuration | None]
 """The data and configuration of a proposed entry."""
 
 

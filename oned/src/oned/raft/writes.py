@@ -4,8 +4,6 @@ A server uses its log and term immediately, but sends votes and acknowledgements
 durable. One transaction is in progress at a time, and later changes go into the next one.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from oned.raft.log import Log

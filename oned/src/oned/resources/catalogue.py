@@ -3,8 +3,6 @@
 A model or method becomes available at a certain level.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from importlib import import_module
 from pkgutil import iter_modules

@@ -3,8 +3,6 @@
 A *cluster member* is a datastore or network, which can be in several clusters.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import partial
 from typing import ClassVar, Self

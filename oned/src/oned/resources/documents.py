@@ -1,7 +1,5 @@
 """Documents: templates of any type, which OneFlow and other clients keep here."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Transfers all of a user's objects in one log entry, so that a refusal changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 

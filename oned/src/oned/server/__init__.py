@@ -7,7 +7,7 @@ Begin with ``daemon``, which runs the process, and ``assembly``, which wires its
 - Startup: ``identity``, ``stored_settings``, ``database``, ``mysql_copy``, ``service_files``,
   ``credential_key``, ``allocator`` and ``cloud_assembly``
 - Shutdown and fencing: ``stopping`` and ``fence_file``
-- Rebuilds: ``forced_bootstrap``, ``restoring``, ``later_data`` and ``survivors``
+- Rebuilds: ``forced_bootstrap``, ``restoring``, ``lost_changes`` and ``survivors``
 - Copied or rolled-back data: ``copy_detection``, ``original_probe``, ``compat`` and ``reverts``
 - ``enrolment`` joins servers and renews certificates, and ``moves`` changes their addresses
 - ``installation`` checks a new server's machine, and fits oned.conf to it

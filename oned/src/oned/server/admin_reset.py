@@ -5,8 +5,6 @@ in the state directory, named after the SHA-256 of its request. The server delet
 has the leader make the change. So nothing secret is stored, and a request works only once.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os
@@ -78,7 +76,7 @@ async def _read(request: web.BaseRequest) -> bytes:
     try:
         async with asyncio.timeout(_READ_SECONDS):
             return await request.read()
-    except (OSError, web.RequestPayloadError):
+    except OSError, web.RequestPayloadError:
         return b""
 
 

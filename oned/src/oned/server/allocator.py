@@ -1,7 +1,5 @@
 """Returns the memory that a server no longer uses to the system."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import gc

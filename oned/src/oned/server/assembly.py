@@ -4,8 +4,6 @@ The *feed* passes applied row changes to subscribers. The *revert check* verifie
 data has not gone back in time, and starts and stops the leader's background work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

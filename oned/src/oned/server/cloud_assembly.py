@@ -1,7 +1,5 @@
 """Wires the controller, which runs the leader's work on hosts and VMs, to its drivers."""
 
-from __future__ import annotations
-
 from oned import controller
 from oned.api.server import ApiServer
 from oned.config import Config, Environment

@@ -1,7 +1,5 @@
 """Recognises an original zone that runs a release before 0.4, which has no ``/history``."""
 
-from __future__ import annotations
-
 import xmlrpc.client
 
 from oned.resources.zone.restores.original import Answer

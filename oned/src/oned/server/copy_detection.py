@@ -9,17 +9,15 @@ A database that comes with its notes has moved, as its directory was copied or i
 ID. It takes none of the precautions of a restore, unless something shows that it is outdated.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from pathlib import Path
 
 import structlog
 
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import StorageError
 from oned.config import Config
-from oned.errors import StorageError
 from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.audit import histories as audit

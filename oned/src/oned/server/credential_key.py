@@ -1,7 +1,5 @@
 """Gives a server's database the key with which it encrypts and decrypts credentials."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.model.pools.encryption import AttributeCipher

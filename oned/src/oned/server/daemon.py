@@ -4,8 +4,6 @@ A fenced server stays out of its zone, and serves only the admin port. It is fen
 administrator's fence file, or while it may be a copy of a server that runs elsewhere.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc
@@ -19,15 +17,15 @@ from pathlib import Path
 
 import structlog
 
-from oned import background, private
-from oned.background import Supervisor
-from oned.config import Config, Environment
-from oned.errors import (
+from oned.base import background, private
+from oned.base.background import Supervisor
+from oned.base.errors import (
     DatabaseDamaged,
     DatabaseFailed,
     OnedError,
     StartAgain,
 )
+from oned.config import Config, Environment
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.leader_hooks.floating import FloatingAddresses
 from oned.net import event_loop, pki

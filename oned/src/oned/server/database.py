@@ -1,7 +1,5 @@
 """Opens a starting server's database, and creates a zone in it or verifies its identity."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import secrets
@@ -12,12 +10,12 @@ from pathlib import Path
 import structlog
 
 from oned.agent.backoff import Backoff
-from oned.config import Config, Environment
-from oned.errors import (
+from oned.base.errors import (
     DatabaseDamaged,
     DatabaseFailed,
     PeerError,
 )
+from oned.config import Config, Environment
 from oned.net.pki import ssh
 from oned.raft.types import Configuration, ServerId
 from oned.server import copy_detection, forced_bootstrap, identity, mysql_copy, service_files

@@ -4,15 +4,13 @@ This lets an administrator inspect a misbehaving server, or keep it from doing h
 reads the file. In a pod the downward API writes it, and elsewhere the administrator does.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import structlog
 
-from oned.background import until_tick
+from oned.base.background import until_tick
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -6,8 +6,6 @@ that beside the database. An interrupted rebuild is safe to repeat, because repl
 renamed, not deleted.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 import time
@@ -21,9 +19,9 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from oned import textfiles
+from oned.base import textfiles
+from oned.base.errors import ConfigError, StorageError
 from oned.config import Config, Environment
-from oned.errors import ConfigError, StorageError
 from oned.model.tables.entry import Change
 from oned.net import pki
 from oned.net.endpoint import located

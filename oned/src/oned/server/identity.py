@@ -3,23 +3,21 @@
 This runs before the server starts, and in ``oned check``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from dataclasses import replace
 from pathlib import Path
 from typing import Literal, NamedTuple, Self
 
-from oned.advice import Advice, here
-from oned.config import Config, Environment
-from oned.errors import (
+from oned.base.advice import Advice, here
+from oned.base.errors import (
     ConfigError,
     DatabaseDamaged,
     DatabaseFailed,
     ForeignDatabase,
     StorageError,
 )
+from oned.config import Config, Environment
 from oned.fitness.problems import SERVER_ENDPOINT
 from oned.model.federation import membership
 from oned.model.tables import zone_history

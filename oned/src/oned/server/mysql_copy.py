@@ -3,12 +3,10 @@
 Both the server's start and ``oned check`` use it.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
+from oned.base.errors import DatabaseDamaged, DatabaseFailed, StorageError
 from oned.config import Config, Environment
-from oned.errors import DatabaseDamaged, DatabaseFailed, StorageError
 from oned.server import forced_bootstrap
 from oned.storage import backends
 from oned.storage.mirror import Mirror

@@ -4,8 +4,6 @@ This module has the client and the handler. The request carries no credentials, 
 original's addresses may belong to anyone by now.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 
@@ -14,8 +12,8 @@ import msgspec
 from aiohttp import web
 from yarl import URL
 
+from oned.base.errors import StorageError
 from oned.config.archive import ArchiveSettings
-from oned.errors import StorageError
 from oned.model import activation
 from oned.model.tables import zone_history
 from oned.node import Node

@@ -5,20 +5,18 @@ copies of the zone know, the *future*, and takes precautions against colliding w
 skipping IDs and holding back pending actions: see ``oned.resources.zone.restores``.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import cast
 
 from oned.agent.protocol import Query, Result
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import ConfigError, StorageError
 from oned.config import Config, Environment
-from oned.errors import ConfigError, StorageError
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER
 from oned.model.access.rules import Rules
@@ -36,7 +34,7 @@ from oned.resources.zone.restores import federated, precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.precautions import Findings
 from oned.resources.zone.standby import following
-from oned.server import later_data, stored_settings
+from oned.server import lost_changes, stored_settings
 from oned.storage import backup
 from oned.storage.archive import local_log, replay, targets
 from oned.storage.archive.catalog import History
@@ -46,7 +44,7 @@ from oned.storage.sealed.keys import NO_KEYS, Keyring
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
-Rebuild: TypeAlias = Callable[[Store, Change], None]
+type Rebuild = Callable[[Store, Change], None]
 """Turns the restored content into a zone, and applies a further change."""
 
 
@@ -289,7 +287,7 @@ def _future(
 
     Append to ``warnings`` for each that cannot be read.
     """
-    search = later_data.Search(restored, warnings)
+    search = lost_changes.Search(restored, warnings)
     scratch = source.snapshot.parent
     search.read_databases(former)
     if source.archive:
@@ -309,7 +307,7 @@ def take_precautions(
     They are based on replaced databases and the configured archive. ``outcome`` gets the findings
     and warnings.
     """
-    search = later_data.Search(store, outcome.warnings)
+    search = lost_changes.Search(store, outcome.warnings)
     call = _call(store, config)
     search.read_databases(store.path)
     search.read_configured_archive(config, store.path.parent, keyring)
@@ -324,7 +322,7 @@ def note_move(store: Store, config: Config, outcome: Outcome) -> Change | None:
     warnings.
     """
     warnings: list[str] = []
-    search = later_data.Search(store, warnings)
+    search = lost_changes.Search(store, warnings)
     search.read_databases(store.path)
     search.read_configured_archive(config, store.path.parent)
     if search.future.has_later_copy:

@@ -4,16 +4,14 @@ Every server writes them once it has the zone's content, so that FireEdge works 
 after a failover.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path
 
 import structlog
 
-from oned import textfiles
-from oned.errors import StorageError
+from oned.base import textfiles
+from oned.base.errors import StorageError
 from oned.model.accounts import services
 from oned.model.tables.entry import Reader
 from oned.storage.backup import write_whole
@@ -105,6 +103,6 @@ def _has_valid_credentials(path: Path, reader: Reader) -> bool:
     """Whether a file has valid credentials for serveradmin, or names another user."""
     try:
         name, _, password = textfiles.first_line(textfiles.read_text(path)).partition(":")
-    except (FileNotFoundError, textfiles.NotText):
+    except FileNotFoundError, textfiles.NotText:
         return False
     return bool(name) and (name != services.NAME or services.is_right(reader, password))

@@ -1,7 +1,5 @@
 """Graceful shutdown: the events that stop a server, and the leadership transfer before it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from dataclasses import dataclass, field

@@ -1,12 +1,10 @@
 """Compares oned.conf and ``one_key`` with what a zone's database holds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 
+from oned.base.errors import ConfigError
 from oned.config import Config, Environment
-from oned.errors import ConfigError
 from oned.model.common import sealing
 from oned.model.federation import membership
 from oned.model.tables.entry import Reader

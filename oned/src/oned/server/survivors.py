@@ -1,7 +1,5 @@
 """Finds out which servers of a zone are left, and whether to rebuild it from this one."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import NamedTuple

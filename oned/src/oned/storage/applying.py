@@ -3,13 +3,11 @@
 A *followed* table is one whose changed rows are reported to the caller, with old and new values.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from oned.errors import (
+from oned.base.errors import (
     NewerRelease,
     Nondeterminism,
     Rejected,

@@ -1,7 +1,5 @@
 """Opens a server's database with the backend that oned.conf names."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from dataclasses import replace

@@ -4,15 +4,13 @@ A backup is a snapshot (``oned.storage.snapshot``), the same that a leader sends
 server. It can be taken on any running server, and has everything that is applied there.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage import durability_note, export
 from oned.storage.engine import FILES, lock, replacing, sync_path, translated
 from oned.storage.scratch import scratch_directory

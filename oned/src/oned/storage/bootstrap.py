@@ -3,14 +3,12 @@
 Nothing here writes to the database.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import StorageError
 from oned.config import Config
-from oned.errors import StorageError
 from oned.model.access import rules
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.rules import Rules

@@ -5,8 +5,6 @@ which works on a full disk. Without it, a server learns the time from its peers,
 its clock.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from contextlib import suppress
@@ -14,7 +12,7 @@ from pathlib import Path
 
 import msgspec
 
-from oned.background import Supervisor
+from oned.base.background import Supervisor
 from oned.fitness.clocks import Memory
 
 _BYTES = 256

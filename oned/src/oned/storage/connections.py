@@ -1,7 +1,5 @@
 """Opens SQLite connections that any thread may close, or that need no free space."""
 
-from __future__ import annotations
-
 import sqlite3
 import threading
 from functools import partial

@@ -9,8 +9,6 @@ into an object, a genuine marker in a change is stored *quoted*: with ``!`` in p
 Reads restore the colon, and do not decrypt it.
 """
 
-from __future__ import annotations
-
 import base64
 import hmac
 import re
@@ -22,7 +20,7 @@ from functools import lru_cache
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
-from oned.errors import KeyMissing
+from oned.base.errors import KeyMissing
 from oned.model.accounts import protection, stored_secrets
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
@@ -62,7 +60,7 @@ class _Cipher:
         try:
             encrypted = base64.urlsafe_b64decode(ciphertext[_KEY_ID_LENGTH:] + "==")
             return cipher.decrypt(encrypted, None).decode(errors="surrogatepass")
-        except (InvalidTag, ValueError):
+        except InvalidTag, ValueError:
             return None
 
     def has_marker(self, text: str) -> bool:

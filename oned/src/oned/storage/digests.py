@@ -5,13 +5,11 @@ unnoticed. At the same log index, all servers have the same rows, so different d
 of them is corrupt.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable, Iterator
 from types import TracebackType
-from typing import Any, NamedTuple, Self, TypeAlias
+from typing import Any, NamedTuple, Self
 
 import msgspec
 
@@ -48,7 +46,7 @@ class Range(NamedTuple):
         return self.until is None and self.table == next(reversed(tables.REPLICATED))
 
 
-Compare: TypeAlias = Callable[[str, Callable[[Source], str]], None]
+type Compare = Callable[[str, Callable[[Source], str]], None]
 """Compares part of a table with the MySQL mirror, given the table and a digest function."""
 
 

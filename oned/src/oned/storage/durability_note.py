@@ -5,8 +5,6 @@ corrupt write-ahead log simply ends earlier. The note, written after each sync, 
 needs no sync of its own, because a stale note claims too few writes, never too many.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import zlib

@@ -3,8 +3,6 @@
 The simulator replaces ``Engine``. For MySQL, see ``oned.storage.mirror``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl
@@ -19,7 +17,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Protocol
 
-from oned.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, StorageError
+from oned.base.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, StorageError
 from oned.storage import tables
 from oned.storage.connections import SharedConnection, connect_read_only, lacks_index
 from oned.storage.read_back import ReadBackPool

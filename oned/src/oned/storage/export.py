@@ -5,8 +5,6 @@ for the GIL. The process is an ordinary reader of the database, runs at low prio
 result as one line of JSON.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
@@ -17,7 +15,7 @@ from pathlib import Path
 
 import msgspec
 
-from oned.errors import DatabaseDamaged, StorageError
+from oned.base.errors import DatabaseDamaged, StorageError
 from oned.storage import snapshot
 from oned.storage.engine import translated
 

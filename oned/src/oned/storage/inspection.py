@@ -1,7 +1,5 @@
 """Reads a database without opening a store: a server may be using it, or it may be damaged."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Generator, Iterator
 from contextlib import closing, contextmanager
@@ -44,7 +42,7 @@ class Frozen:
         """Run a SELECT, and return all its rows."""
         return self._connection.execute(sql, parameters).fetchall()
 
-    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row]:
         """Run a SELECT, and yield its rows one at a time."""
         yield from self._connection.execute(sql, parameters)
 

@@ -4,12 +4,10 @@ The database has all tables, and those above the level are empty. Snapshots and 
 so that servers which support only that level understand them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Protocol
 
-from oned.constants import LEVEL
+from oned.base.constants import LEVEL
 from oned.model.tables.entry import Value
 from oned.model.tables.levels import FIRST, LATEST
 from oned.storage import tables

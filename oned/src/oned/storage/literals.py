@@ -3,8 +3,6 @@
 This is standard SQL: only the quote is special in a string, and it is doubled.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 

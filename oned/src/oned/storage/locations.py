@@ -5,8 +5,6 @@ S3 credentials come from the standard ``AWS_*`` variables, and never appear in m
 A *place* is one file or folder of either kind. Failed operations raise ``StorageError``.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import time
@@ -19,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import unquote, urlsplit
 
 from oned.agent.trust import client_context
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage.engine import replacing, sync_path, translated
 from oned.storage.web_identity import VARIABLES, WebIdentity, check_region
 

@@ -4,8 +4,6 @@ The log is Raft's. A record is *large* if it has more than ``LARGE_RECORD`` byte
 the oldest records, and keeps about ``LARGE_RECORDS`` bytes of large ones at most.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from oned.raft.types import Index

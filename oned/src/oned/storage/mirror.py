@@ -19,8 +19,6 @@ The *schema* is the MySQL database that holds the copy. Its position (``Replica`
 owns it, and up to which log index it is current.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -30,8 +28,8 @@ from pathlib import Path
 import structlog
 
 from oned.agent.backoff import Backoff
-from oned.clock_and_rng import SYSTEM, Sources
-from oned.errors import StorageError
+from oned.base.clock_and_rng import SYSTEM, Sources
+from oned.base.errors import StorageError
 from oned.raft.types import Index
 from oned.storage import snapshot
 from oned.storage.levels import Source

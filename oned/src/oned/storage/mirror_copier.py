@@ -8,15 +8,13 @@ The schema is a copy of the server's SQLite tables, which ``source`` reads. ``in
 Raft log entry that MySQL has.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import replace
 
 import structlog
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.raft.timing import NOT_YET
 from oned.raft.types import Index
 from oned.storage import tables

@@ -4,8 +4,6 @@ The schema holds a copy of one server's SQLite tables. ``replica`` is its row th
 and log index. ``local`` describes this server's SQLite database.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -6,13 +6,11 @@ and up to which log index it is current.
 ``disk`` is the random ID of the owner's SQLite database.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol, Self
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.tables.entry import Row, Statement
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage.levels import Source

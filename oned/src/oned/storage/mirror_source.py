@@ -3,8 +3,6 @@
 No transaction stays open while MySQL is awaited: it would keep the write-ahead log from restarting.
 """
 
-from __future__ import annotations
-
 import gzip
 import sqlite3
 import tempfile
@@ -12,11 +10,11 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
-from typing import IO, TypeVar
+from typing import IO
 
 import msgspec
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.tables.entry import Row, decode
 from oned.raft.types import Index
 from oned.storage import durability_note, records, server_state, snapshot, tables
@@ -33,8 +31,6 @@ BATCH_BYTES = 4 << 20
 
 _ROW = msgspec.json.Decoder(Row)
 _END_OF_TABLE = b"\n"
-
-T = TypeVar("T")
 
 
 def batch(steps: Iterable[Step]) -> list[Step]:
@@ -134,7 +130,7 @@ class MirrorSource:
                     for entry in records.look_through(rows, index)
                 )
 
-    def read_at(self, index: Index, read: Callable[[Source], T]) -> T | None:
+    def read_at[T](self, index: Index, read: Callable[[Source], T]) -> T | None:
         """Return the result of ``read`` on the tables; None if the applied index is not ``index``.
 
         Texts are read as bytes.

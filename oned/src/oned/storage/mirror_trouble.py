@@ -3,12 +3,10 @@
 They are shown without a login. MySQL's own message may quote a row, so only the log has it.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 
-from oned.advice import Advice, here
+from oned.base.advice import Advice, here
 
 
 class Trouble(Enum):

@@ -5,8 +5,6 @@ servers do not read from MySQL. The only row of the table ``replica`` records wh
 the schema, and up to which log index it is current.
 """
 
-from __future__ import annotations
-
 import hashlib
 import socket
 import ssl
@@ -19,9 +17,9 @@ import pymysql
 from pymysql.constants import CLIENT, CR, ER
 from pymysql.cursors import SSCursor
 
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import DatabaseFailed, DatabaseFull, StorageError
 from oned.config.settings import DatabaseSettings
-from oned.errors import DatabaseFailed, DatabaseFull, StorageError
 from oned.model.tables.entry import Row, Value
 from oned.raft.types import Index, Term
 from oned.storage import tables

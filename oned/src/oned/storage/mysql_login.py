@@ -3,14 +3,12 @@
 The files are read for each connection, so they can be replaced while the server runs.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
-from oned import textfiles
 from oned.agent.trust import client_context
+from oned.base import textfiles
+from oned.base.errors import StorageError
 from oned.config.settings import DatabaseSettings
-from oned.errors import StorageError
 from oned.storage.mirror_trouble import Trouble
 
 PASSWORD_BYTES_MAX = 4096

@@ -4,8 +4,6 @@ Once a zone has protected its credentials, this also erases their *remnants*: th
 old records, in unused parts of the database file, and in its write-ahead log.
 """
 
-from __future__ import annotations
-
 import shutil
 
 from oned.model.accounts import protection

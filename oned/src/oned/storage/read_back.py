@@ -3,8 +3,6 @@
 That takes far longer than the digest of a small table, and a zone compares a table every second.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import threading
 from collections.abc import Callable

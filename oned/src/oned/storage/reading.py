@@ -1,14 +1,12 @@
 """Reads a store's tables and log entries. No read waits for a write."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from oned.errors import DatabaseDamaged, DatabaseFailed, StorageError
+from oned.base.errors import DatabaseDamaged, DatabaseFailed, StorageError
 from oned.model.tables.entry import STAMP_BYTES, Row, Stamp, Value, stamp_of
 from oned.model.tables.table import BY_KEY
 from oned.raft.types import Configuration, Entry, Index, Term
@@ -78,7 +76,7 @@ class Reading:
             self.trouble(trouble)
         return trouble
 
-    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row]:
         """Stream rows from one consistent state. See ``oned.model.tables.entry.Reader``."""
         engine = self._engine
         spare = self._spare

@@ -4,8 +4,6 @@ Each SELECT is a transaction of its own, with system calls for its lock, and aft
 reads its pages again. Most decisions read the rows that the entries just before them have written.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable
 

@@ -4,13 +4,11 @@ SQLite detects a malformed page, but not a flipped bit in a text. A record may b
 applied long after it was written, so it is verified on every read.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from oned.errors import DatabaseDamaged
+from oned.base.errors import DatabaseDamaged
 from oned.raft.types import Entry, Index, Term
 from oned.storage.log_outline import LogOutline
 from oned.storage.server_state import decode_configuration, encode_configuration

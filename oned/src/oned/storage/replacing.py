@@ -1,12 +1,10 @@
 """Replaces a store's content or identity: bootstrap, rebuild, adoption and snapshots."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import replace
 from pathlib import Path
 
-from oned.errors import (
+from oned.base.errors import (
     StorageError,
 )
 from oned.model.tables.entry import Change

@@ -4,8 +4,6 @@ Rows are ordered by a short period, then by object. Writes therefore touch only 
 expiry removes the oldest, and reading one object takes one lookup per period.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import sqlite3
@@ -13,11 +11,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import chain
 from pathlib import Path
-from typing import TypeAlias
 
 import msgspec
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.samples import Sample
 
 BYTES_MAX = 2**30
@@ -29,7 +26,7 @@ _PERIODS_PER_READ = 30
 _ROWS_PER_INSERT = 190
 """Their parameters stay below 999, the limit of SQLite before 3.32."""
 
-Position: TypeAlias = tuple[int, int, int, int]
+type Position = tuple[int, int, int, int]
 """Period, kind, id and time."""
 
 _SETUP = """

@@ -4,8 +4,6 @@
 other tables are local to a server.
 """
 
-from __future__ import annotations
-
 from typing import Any, get_type_hints
 
 from sqlalchemy import (

@@ -4,8 +4,6 @@ Each has a lock file that its process holds. The next command that needs a direc
 place, or the server at its start, removes those whose lock is free.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

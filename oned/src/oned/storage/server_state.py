@@ -3,15 +3,13 @@
 The first zone level has no row.
 """
 
-from __future__ import annotations
-
 import zlib
 from typing import Any, NamedTuple
 
 import msgspec
 
-from oned.clock_and_rng import SYSTEM, Sources
-from oned.errors import DatabaseDamaged, NewerRelease, StorageError
+from oned.base.clock_and_rng import SYSTEM, Sources
+from oned.base.errors import DatabaseDamaged, NewerRelease, StorageError
 from oned.raft.types import (
     NO_SERVER,
     Configuration,

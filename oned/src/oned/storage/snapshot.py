@@ -5,8 +5,6 @@ one line per row; and a last line with the row count. The file's SHA-256 is sent
 backup`` writes the same format.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import zlib
@@ -17,7 +15,7 @@ from typing import IO, Any
 
 import msgspec
 
-from oned.errors import NewerRelease, StorageError
+from oned.base.errors import NewerRelease, StorageError
 from oned.raft.types import Configuration, Index, Term
 from oned.storage import levels, server_state, tables
 from oned.storage.engine import Connection

@@ -7,8 +7,6 @@ This module opens and closes it. The rest is in ``reading``, ``writing``, ``purg
 ``replacing``.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import Counter, deque
 from collections.abc import Callable
@@ -17,8 +15,8 @@ from pathlib import Path
 
 import structlog
 
-from oned.clock_and_rng import SYSTEM, Sources
-from oned.errors import (
+from oned.base.clock_and_rng import SYSTEM, Sources
+from oned.base.errors import (
     DatabaseDamaged,
     DatabaseFull,
     StorageError,

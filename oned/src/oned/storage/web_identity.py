@@ -4,8 +4,6 @@ obstore has such an exchange too, but asks the cloud's metadata address when a v
 The token goes only to the configured service, and appears in no message.
 """
 
-from __future__ import annotations
-
 import http.client
 import re
 import ssl
@@ -19,9 +17,9 @@ from urllib.parse import urlencode
 
 from lxml import etree
 
-from oned import textfiles
 from oned.agent.trust import client_context
-from oned.errors import StorageError
+from oned.base import textfiles
+from oned.base.errors import StorageError
 
 if TYPE_CHECKING:
     from obstore.store import S3Credential
@@ -174,7 +172,7 @@ class WebIdentity:
                 "token": answer.get("SessionToken") or None,
                 "expires_at": end.astimezone(UTC) if end.tzinfo else end.replace(tzinfo=UTC),
             }
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             raise StorageError(
                 f"{self.endpoint} does not answer like a token service: check AWS_ENDPOINT_URL_STS"
             ) from None

@@ -1,14 +1,12 @@
 """Writes to a store's database: the log, the application of its entries, and checkpoints."""
 
-from __future__ import annotations
-
 import threading
 from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from oned.clock_and_rng import Sources
-from oned.errors import (
+from oned.base.clock_and_rng import Sources
+from oned.base.errors import (
     DatabaseFailed,
     StorageError,
 )

@@ -4,18 +4,16 @@ Kubernetes probes, external load balancers and Prometheus use this port. It is r
 no secrets. Each failure has a reason, because a probe's log is often the only evidence.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import structlog
 from aiohttp import web
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 from oned.net.listener import Listener
 from oned.telemetry import cloud_scrapes
+from oned.telemetry.fallback_responder import FallbackResponder
 from oned.telemetry.loop_lag import LagMonitor
-from oned.telemetry.stand_in import StandIn
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -75,8 +73,8 @@ class AdminServer:
 
     Attributes:
         cloud: if it is set before ``start``, it answers ``/metrics/cloud``.
-        disk_wait: if it is set before ``start``, a ``StandIn`` answers while the disk blocks the
-            event loop.
+        disk_wait: if it is set before ``start``, a ``FallbackResponder`` answers while the disk
+            blocks the event loop.
     """
 
     def __init__(
@@ -97,7 +95,7 @@ class AdminServer:
         self._lag_monitor = LagMonitor(metrics.late)
         self.cloud: cloud_scrapes.CloudScrapes | None = None
         self.disk_wait: Callable[[], float] | None = None
-        self._stand_in: StandIn | None = None
+        self._fallback_responder: FallbackResponder | None = None
 
     async def start(self) -> None:
         """Start listening.
@@ -140,14 +138,16 @@ class AdminServer:
         self._listener = listener
         self._lag_monitor.start()
         if self.disk_wait is not None:
-            self._stand_in = StandIn(listener.sockets, self._status, self.disk_wait)
-            self._stand_in.start()
+            self._fallback_responder = FallbackResponder(
+                listener.sockets, self._status, self.disk_wait
+            )
+            self._fallback_responder.start()
 
     async def stop(self) -> None:
         """Stop listening. Safe to call without ``start``."""
         self._lag_monitor.stop()
-        if self._stand_in is not None:
-            self._stand_in.stop()
+        if self._fallback_responder is not None:
+            self._fallback_responder.stop()
         runner = self._runner
         self._runner = None
         if runner is not None:

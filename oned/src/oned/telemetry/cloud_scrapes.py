@@ -1,7 +1,5 @@
 """Answers ``/metrics/cloud``: checks the token, limits the scrapes, and streams the series."""
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import time
@@ -10,10 +8,10 @@ from pathlib import Path
 
 from aiohttp import web
 
-from oned import textfiles
-from oned.advice import Advice, here
+from oned.base import textfiles
+from oned.base.advice import Advice, here
+from oned.base.errors import ConfigError
 from oned.config.cloud_metrics import CloudMetricsSettings
-from oned.errors import ConfigError
 from oned.telemetry import series
 
 _TURN_ON = Advice("set CLOUD_METRICS/ACCESS in oned.conf", kubernetes="set spec.cloudMetrics")
@@ -64,7 +62,7 @@ class CloudScrapes:
         try:
             async with asyncio.timeout(SCRAPE_SECONDS):
                 await self._stream(request, response)
-        except (TimeoutError, ConnectionError):
+        except TimeoutError, ConnectionError:
             if request.transport is not None:
                 request.transport.abort()  # A truncated response must not look complete.
         finally:

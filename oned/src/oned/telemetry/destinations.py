@@ -1,7 +1,5 @@
 """Where logs go: ``LOG/SYSTEM`` of oned.conf, as in OpenNebula."""
 
-from __future__ import annotations
-
 import os
 import sys
 import syslog
@@ -12,7 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import IO, Any, Protocol, TextIO
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 from oned.telemetry.lines import Lines
 
 FILE_BYTES = 32 * 2**20
@@ -63,7 +61,7 @@ def _is_journal(stream: TextIO, environ: Mapping[str, str]) -> bool:
     """Return True if ``stream`` is connected to systemd's journal, by ``JOURNAL_STREAM``."""
     try:
         status = os.fstat(stream.fileno())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return environ.get("JOURNAL_STREAM") == f"{status.st_dev}:{status.st_ino}"
 

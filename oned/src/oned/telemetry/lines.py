@@ -3,8 +3,6 @@
 Existing tools search for ``[E]`` and for the module. Fields follow the text as ``name=value``.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """Writes the log from a thread of its own, so that a failing or stuck destination stops no call."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from typing import Self
@@ -81,6 +79,6 @@ class LogQueue:
         try:
             self._destination.write(text)
             self._destination.flush()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return True

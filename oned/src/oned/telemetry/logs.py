@@ -4,8 +4,6 @@ Every module logs through ``structlog.get_logger()``, with a lower-case phrase a
 Libraries' records (``logging``) get the same format. Only ``setup`` knows levels and formats.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import sys

@@ -1,12 +1,10 @@
 """Measures the event loop's lag. A leader that lags by seconds is replaced."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable
 
-from oned.background import until_tick
+from oned.base.background import until_tick
 
 INTERVAL_SECONDS = 0.1
 _UNWATCHED_INTERVAL_SECONDS = 0.5

@@ -7,8 +7,6 @@ Other packages add their metrics to the same registry: see ``oned.node.metrics``
 others. docs/reference/admin-api.md describes ``/status``.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 

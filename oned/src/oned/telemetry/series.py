@@ -9,12 +9,9 @@ really ended would then linger for five minutes. It is therefore sent once more 
 timestamp, and the next scrape marks it stale.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
-from typing import TypeAlias
 
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
@@ -51,10 +48,10 @@ class Gauges:
         return f"{{{','.join(pairs)}}}" if pairs else ""
 
 
-Values: TypeAlias = tuple[float, ...]
+type Values = tuple[float, ...]
 """One for each metric of a ``Gauges``, in their order."""
 
-Series: TypeAlias = dict[Gauges, dict[str, Values]]
+type Series = dict[Gauges, dict[str, Values]]
 """Values by the result of ``Gauges.labelled``."""
 
 

@@ -4,14 +4,12 @@ The watchdog only checks that the event loop runs. A hanging disk is no reason f
 would not repair it.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
 
-from oned.background import Supervisor
+from oned.base.background import Supervisor
 
 BEATS = 4
 """Notifications per watchdog period."""

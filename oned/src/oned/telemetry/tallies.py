@@ -4,8 +4,6 @@ Those of ``prometheus_client`` take a lock and check their arguments for each up
 a call twenty function calls. These only add, and build the same samples when they are scraped.
 """
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence

@@ -1,13 +1,11 @@
 """Builds the templates that an export of a marketplace app creates, for CLI and console alike."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
-from oned.errors import TemplateError
-from oned.printable import one_line
+from oned.base.errors import TemplateError
+from oned.base.printable import one_line
 from oned.template.attributes import Vector
 from oned.template.model import Template
 

@@ -1,13 +1,11 @@
 """Attributes and vectors, and the validation of their names and values."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
 from functools import lru_cache
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 
 NAME = re.compile(r"[A-Za-z0-9_]+")
 
@@ -117,7 +115,7 @@ class Vector(Mapping[str, str]):
         return self._lines.get(name.upper(), 0)
 
 
-Value: TypeAlias = str | Vector
+type Value = str | Vector
 
 
 class Attribute(NamedTuple):

@@ -1,7 +1,5 @@
 """Computes the size limit for an object that release 0.1 stored above the current limit."""
 
-from __future__ import annotations
-
 
 def ceiling(stored: int, limit: int) -> int:
     """Return how far an object of the size ``stored`` may grow.

@@ -4,8 +4,6 @@ A model's name is that of its generation, such as Haswell, with optional suffixe
 in Haswell-noTSX-IBRS or Haswell-v4.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 

@@ -4,8 +4,6 @@ A hint never quotes a value, which may be a secret. It names an attribute only i
 case and begins a line or an item, since the parser also takes the words of a value for names.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

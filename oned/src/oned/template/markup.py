@@ -4,8 +4,6 @@ An element costs the parser a few hundred bytes and its reader a few microsecond
 only four bytes. The number of elements is therefore limited, not only the size.
 """
 
-from __future__ import annotations
-
 import re
 
 _SECTIONS = {b"<![CDATA[": b"]]>", b"<!--": b"-->", b"<?": b"?>"}

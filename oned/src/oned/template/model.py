@@ -4,8 +4,6 @@ A name is case-insensitive, and may occur several times. A value is either *plai
 of named items.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, MutableSet, Sequence
 from functools import cached_property
 from itertools import chain

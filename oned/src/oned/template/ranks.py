@@ -4,18 +4,15 @@ An expression is compiled to a ``Rank``: a function from an object's attributes 
 A missing attribute, one that is not a number, and a division by zero all count as 0.
 """
 
-from __future__ import annotations
-
 import operator
 import re
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from math import isfinite
-from typing import TypeAlias
 
 from oned.template.types import BadValue, Type
 
-Rank: TypeAlias = Callable[[Mapping[str, Sequence[str]]], float]
+type Rank = Callable[[Mapping[str, Sequence[str]]], float]
 
 LENGTH_MAX = 1024
 TOKENS_MAX = 128

@@ -13,24 +13,22 @@ A schema refuses the misspellings of its guarded names, and warns of those of it
 closed schema refuses all undeclared names.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Flag, auto
 from functools import cached_property, lru_cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.template.attributes import NAMES_MAX, Value, Vector
 from oned.template.model import Template
 from oned.template.types import BadValue, NotSupported, Text, Type, Unsupported, bare
 
-Values: TypeAlias = Mapping[str, str] | Template
-Fields: TypeAlias = "Mapping[str, Type[Any] | Schema | Repeated]"
-_Stored: TypeAlias = Callable[[str], Counter[Value]]
+type Values = Mapping[str, str] | Template
+type Fields = "Mapping[str, Type[Any] | Schema | Repeated]"
+type _Stored = Callable[[str], Counter[Value]]
 
 _OWN_NAME = re.compile(r"([0-9]|^GATEWAY_[A-Z]|^SI[DT]E|^[PW]?LAN_ID)$")
 """Members of a series (GATEWAY2, GATEWAY_B), and ordinary words that resemble a known name."""

@@ -1,7 +1,5 @@
 """Reads public SSH keys as people paste them: OpenSSH's lines, or PuTTY's export (RFC 4716)."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

@@ -8,15 +8,13 @@ The parser's methods consume text at its current position, and raise ``TemplateE
 error. Their argument ``expected`` names the expected tokens, for that error's message.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator
 
-from oned.errors import TemplateError
-from oned.printable import CONTROLS, printable
+from oned.base.errors import TemplateError
+from oned.base.printable import CONTROLS, printable
 from oned.template import hints
 from oned.template.attributes import (
     NAME,

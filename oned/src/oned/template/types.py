@@ -6,8 +6,6 @@ type has a fallback for it: see ``Type.lenient``. ``oned.template.schema`` appli
 templates.
 """
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from copy import copy
@@ -15,10 +13,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address
-from typing import Any, Generic, Literal, Self, TypeVar
-
-T = TypeVar("T")
-D = TypeVar("D")
+from typing import Any, Literal, Self
 
 INT_MAX = 2**31 - 1
 LIST_LENGTH_MAX = 256 * 1024
@@ -82,7 +77,7 @@ def is_off(text: str) -> bool:
     return not word or word.lower() in _NO or _number(word) == 0
 
 
-class Type(ABC, Generic[T]):
+class Type[T](ABC):
     """The type of a plain value."""
 
     _instead: str | None = None
@@ -111,7 +106,7 @@ class Type(ABC, Generic[T]):
         """
         return not bare(text)
 
-    def read(self, text: str, default: D) -> T | D:
+    def read[D](self, text: str, default: D) -> T | D:
         """Parse a stored, possibly unvalidated text. Return ``default`` if empty or invalid."""
         try:
             return default if not text or self.is_empty(text) else self.parse(text)
@@ -442,7 +437,7 @@ class Mask(Type[IPv4Address]):
 
 
 @dataclass(frozen=True)
-class ListOf(Type[tuple[T, ...]]):
+class ListOf[T](Type[tuple[T, ...]]):
     """Values separated by commas, semicolons or blanks; ``format`` joins them by ``separator``."""
 
     item: Type[T]

@@ -3,8 +3,6 @@
 Each is defined as ``M|type|description|choices|default``, with M for mandatory or O for optional.
 """
 
-from __future__ import annotations
-
 import base64
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ An answer has them as HTTP headers, as in Kubernetes. OpenNebula's clients ignor
 programs that unpack the result array would fail on another element.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable

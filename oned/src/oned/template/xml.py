@@ -4,8 +4,6 @@ Each child of the root is an attribute. It holds either text, or one level of el
 it a vector. Stored XML is trusted, whereas invalid user input raises ``TemplateError``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import lru_cache
@@ -13,7 +11,7 @@ from typing import Any
 
 from lxml import etree
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.template.attributes import (
     NAMES_MAX,
     Attribute,

@@ -8,8 +8,6 @@ and never fails.
 Nothing is recorded while auditing is disabled, and notes are subject to rate limits.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from contextlib import suppress
@@ -19,8 +17,8 @@ from typing import Any
 
 import msgspec
 
-from oned.clock_and_rng import Sources
-from oned.errors import StorageError
+from oned.base.clock_and_rng import Sources
+from oned.base.errors import StorageError
 from oned.model import standby
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users

@@ -5,8 +5,6 @@ records are notes, which describe calls that changed nothing. A share loses its 
 last, so that who made a user an administrator outlasts routine changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator

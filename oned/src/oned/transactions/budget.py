@@ -5,8 +5,6 @@ Requests that do not fit wait until others release their bytes.
 A request above the limit for one caller counts as exactly that limit.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Hashable

@@ -8,19 +8,17 @@ Each run of a hook is stored as a job. An imported or restored zone is not activ
 on its hosts.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from msgspec import Struct
 
 from oned.agent.protocol import Query, Result
-from oned.errors import Busy, NotLeader, ProposalError, TemplateError
+from oned.base.errors import Busy, NotLeader, ProposalError, TemplateError
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import protection, users
@@ -57,9 +55,6 @@ from oned.transactions.row_locks import NO_TICKET, Pending
 from oned.transactions.services import TransactionServices, ZoneState
 from oned.transactions.slicing import LongWork
 from oned.transactions.throttle import BULK, Throttle, characters
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 ROUNDS_MAX = 100
 """The most attempts to decide one call. After that it is refused as busy."""
@@ -153,12 +148,14 @@ class Changes:
         self._ids_valid_in = (Term(-1), 0, membership.ALONE.epoch)
         self._ids: dict[str, int] = {}
 
-    def read(self, look: Callable[Concatenate[Call, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+    def read[**P, T](
+        self, look: Callable[Concatenate[Call, P], T], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
         """Call ``look`` with a read-only ``Call`` on the current tables, and return its result."""
         call = self.services.call(look.__name__, SERVER, Current(self.services))
         return look(call, *args, **kwargs)
 
-    async def decide(
+    async def decide[**P](
         self, decision: Callable[Concatenate[Call, P], None], *args: P.args, **kwargs: P.kwargs
     ) -> None:
         """Run ``decision`` as a handler on the server's own behalf, and wait until its change is

@@ -1,7 +1,5 @@
 """The interface of the replicated database, which ``oned.node.Node`` implements."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs the side effects of calls, such as leadership transfers and restart permits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

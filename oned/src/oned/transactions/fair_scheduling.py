@@ -14,21 +14,17 @@ and a *rest* is a period in which greedy callers get no turn.
 None of this slows down a user who is the only caller.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import math
 import types
 from collections.abc import Callable, Coroutine, Generator, Hashable
 from dataclasses import dataclass
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from msgspec import Struct
 
 from oned.transactions.keyed_semaphores import KeyedSemaphores
-
-T = TypeVar("T")
 
 ROUND_SECONDS = 0.003
 """Time that calls may use before the loop serves timers, peers and the disk again."""
@@ -106,7 +102,7 @@ class Work(Struct):
     payer: Hashable = None
 
 
-_Waiting: TypeAlias = tuple[float, int, asyncio.Future[None], Account]
+type _Waiting = tuple[float, int, asyncio.Future[None], Account]
 """Rank, arrival number, the future that wakes the call, and its account."""
 
 
@@ -187,7 +183,7 @@ class Turns:
         self._accounts = dict(by_use[len(by_use) // 2 :])
 
     @types.coroutine
-    def run(self, work: Work, call: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
+    def run[T](self, work: Work, call: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
         """Run the coroutine ``call`` under this scheduler, and return its result.
 
         Each turn waits until the caller is due. Its duration is added to ``work``, the call's usage

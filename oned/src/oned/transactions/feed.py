@@ -4,14 +4,11 @@ Nothing is stored: a view reads the tables when it starts. Changes that arrive i
 reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeAlias
 
 from oned.model.tables.row_changes import RowChange
 
-Listener: TypeAlias = Callable[[Sequence[RowChange]], None]
+type Listener = Callable[[Sequence[RowChange]], None]
 """Gets rows in log order. It runs between Raft's steps, so it must be quick and must not raise."""
 
 

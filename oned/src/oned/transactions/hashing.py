@@ -5,8 +5,6 @@ Sources take turns. ``oned.api.logins.login_queue`` decides how often a password
 which attempts are *doubtful*. Those share one thread, which rests after each wrong password.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 from collections import OrderedDict

@@ -1,7 +1,5 @@
 """Limits how many calls of one user use a shared resource concurrently."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Hashable
 from weakref import WeakValueDictionary

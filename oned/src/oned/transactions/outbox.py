@@ -3,8 +3,6 @@
 The *listener* passes events to external subscribers.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection
 from functools import partial

@@ -5,15 +5,13 @@ derived. The index reads each pool once, and afterwards only the stale objects, 
 changed. Nothing is stored.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 import structlog
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.calls.call import Call
 from oned.model.tables import rows
 from oned.model.tables.row_changes import RowChange

@@ -8,8 +8,6 @@ A decision reads on demand from the local SQLite file, even with a MySQL mirror.
 each missing row would take quadratic time: 70 ms for a typical VM, and seconds for a hostile one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterable, Mapping
 from functools import cached_property
 
@@ -40,7 +38,7 @@ class Current:
         """Run a query on the current tables, and return all rows."""
         return self._services.database.reader.rows(sql, parameters)
 
-    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row]:
         """Run a query on the current tables, and yield its rows."""
         return self._services.database.reader.scan(sql, parameters)
 
@@ -147,7 +145,7 @@ class TrackedReader:
             self._answers[question] = answer
         return answer
 
-    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row]:
         """Run a query and yield its rows.
 
         Like ``rows``, this may raise ``Contended`` or ``Bulky``.

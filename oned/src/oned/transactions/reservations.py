@@ -6,13 +6,11 @@ until the change is queued, and the reservation until the change has an outcome.
 A ``Hold`` manages both for one call, and releases them when its ``with`` block ends.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import Self
 
-from oned.errors import Busy
+from oned.base.errors import Busy
 from oned.model.access.callers import Caller
 from oned.model.tables.entry import Statement
 from oned.model.tables.rows import Key

@@ -4,8 +4,6 @@ Permits are kept only in the leader's memory. A new leader therefore waits long 
 server that is already restarting.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.raft.types import ServerId, Term

@@ -10,8 +10,6 @@ A ``Key`` identifies a row or a table, and is pending while a change of it is be
 *arrival ticket* is a call's number in the order of arrival.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from bisect import insort
@@ -21,7 +19,7 @@ from functools import partial
 from itertools import count
 from operator import itemgetter
 
-from oned.errors import Busy
+from oned.base.errors import Busy
 from oned.model.tables.rows import Key
 
 WAITING_MAX = 4096

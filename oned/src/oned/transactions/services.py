@@ -1,15 +1,12 @@
 """The state that all transactions of a server share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Generic, TypeVar
 
 from msgspec import Struct
 
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
 from oned.config import Config
 from oned.model import activation, standby, zones
 from oned.model.access import rules
@@ -33,10 +30,8 @@ from oned.transactions.hashing import Hasher
 from oned.transactions.streams import NoStreams, Streams
 from oned.transactions.vault import Vault
 
-T = TypeVar("T")
 
-
-class Followed(Generic[T]):
+class Followed[T]:
     """A cached value that is read again when one of its tables changes."""
 
     def __init__(

@@ -3,8 +3,6 @@
 A limit for each user is not enough, since a group's administrator can create users.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Hashable, Iterator

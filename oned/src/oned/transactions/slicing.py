@@ -9,11 +9,9 @@ computed in a thread.
 work.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Iterator, Sequence
-from typing import Any, Self, TypeVar, cast
+from typing import Any, Self, cast
 
 from oned.model.access.callers import Caller
 from oned.model.accounts.passwords import HashInput
@@ -24,8 +22,6 @@ from oned.transactions import hashing
 from oned.transactions.fair_scheduling import pause
 from oned.transactions.readers import Current
 from oned.transactions.services import TransactionServices, ZoneState
-
-T = TypeVar("T")
 
 
 class _NeedsLock(Unfinished):
@@ -68,7 +64,7 @@ class LongWork:
         self._digits = self._digits or self._services.sources.token(32)
         return self._digits
 
-    def result(
+    def result[T](
         self, call: Call, key: Hashable, work: Callable[[Call], Steps[T]], *, is_exclusive: bool
     ) -> T:
         """Return the result cached under ``key``, or else run ``work`` for up to one slice.
@@ -157,7 +153,7 @@ class LongWork:
             self._slot.release()
 
 
-async def read(
+async def read[T](
     services: TransactionServices,
     method: str,
     caller: Caller,
@@ -176,7 +172,7 @@ async def read(
                 await long_work.resume(unfinished)
 
 
-async def finish(steps: Steps[T]) -> T:
+async def finish[T](steps: Steps[T]) -> T:
     """Run ``steps`` to the end, pausing after each slice, and return their result."""
     for _ in (paced := Paced(steps)):
         await pause()

@@ -1,12 +1,10 @@
 """Byte streams between any server and the programs of ``oned.agent.streams`` on a host."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from oned.model.tables.orders import Target
 
 

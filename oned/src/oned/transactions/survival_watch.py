@@ -3,8 +3,6 @@
 A zone without such VMs pays only for a look at the policy of each VM that changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Hashable, Sequence
 

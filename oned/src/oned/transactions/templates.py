@@ -3,11 +3,9 @@
 Thousands of attributes take tens of milliseconds, so parsing yields to Raft and other calls.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.calls.registry import Method
 from oned.model.calls.template_argument import TemplateArgument
 from oned.template import Template

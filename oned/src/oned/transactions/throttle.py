@@ -6,8 +6,6 @@ that, so bulk writes are spaced out instead. Administrators are exempt, and so i
 nobody.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Iterable

@@ -1,14 +1,12 @@
 """The key of encrypted attributes: OpenNebula's ``one_key``, a file beside each server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
 import structlog
 
-from oned import textfiles
+from oned.base import textfiles
 from oned.model.pools.encryption import AttributeCipher
 
 _log = structlog.get_logger()

@@ -4,8 +4,6 @@ To list the conntrack table, the kernel walks all its buckets, which takes about
 are empty. These events tell the cleaner when that is worth it. They decide nothing else.
 """
 
-from __future__ import annotations
-
 import array
 import contextlib
 import errno

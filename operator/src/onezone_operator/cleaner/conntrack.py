@@ -9,8 +9,6 @@ that connection, and replies with an ACK that carries the numbers. Our kernel do
 and answers with a valid reset (RFC 9293, 3.5.1).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket
@@ -114,7 +112,7 @@ class Conntrack:
                 await self._disguise(Address(*probe.getsockname()[:2]), flow)
                 async with asyncio.timeout(RESET_SECONDS):
                     await asyncio.get_running_loop().sock_connect(probe, flow.client)
-            except (NetlinkError, OSError):
+            except NetlinkError, OSError:
                 # "Connection refused" means success. If the entry already exists, the client has
                 # sent a packet in the meantime; it reaches a server that does not know the
                 # connection, and that server resets it.

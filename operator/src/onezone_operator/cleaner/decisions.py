@@ -3,8 +3,6 @@
 A *connection probe* is a test connection from this node to a server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto

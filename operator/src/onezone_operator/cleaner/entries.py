@@ -5,8 +5,6 @@ calls a second, it needs two seconds for one dump. The constants are from
 ``linux/netfilter/nfnetlink_conntrack.h``.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from typing import Any

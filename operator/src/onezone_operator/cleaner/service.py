@@ -5,8 +5,6 @@ client's retransmission is routed again. The other probes the servers, and reset
 dead ones. Both read the table only when a new connection gives them a reason.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket
@@ -145,7 +143,7 @@ async def _answers(server: Address) -> bool:
         try:
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                 await asyncio.get_running_loop().sock_connect(probe, server)
-        except (ConnectionRefusedError, ConnectionResetError):
+        except ConnectionRefusedError, ConnectionResetError:
             return True
         except OSError:
             return False

@@ -4,8 +4,6 @@ Without the check, a quota or a policy would be noticed only after a healthy ser
 a new one registered. Repairs are never checked: a broken server has nothing to lose.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, Forbidden, Invalid
 from onezone_operator.kube.interface import KubeApi

@@ -4,8 +4,6 @@ A restore never overwrites a Secret or ConfigMap, and records its completion las
 repeat.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import uuid

@@ -5,8 +5,6 @@ preconditions (uid, resourceVersion), and the membership is read again from the 
 it is changed. A failed precondition raises ``FactsChanged``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import singledispatchmethod

@@ -1,7 +1,5 @@
 """Reconciles one zone's fixtures: loads what the planner needs, and executes its plans."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor

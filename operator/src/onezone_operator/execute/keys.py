@@ -3,8 +3,6 @@
 The *peers' Secret* holds the certificates with which the servers authenticate each other.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass

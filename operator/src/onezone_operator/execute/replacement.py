@@ -1,7 +1,5 @@
 """Starts a replacement that keeps the old volume, and deletes the pod of a lost node."""
 
-from __future__ import annotations
-
 import contextlib
 from datetime import datetime
 

@@ -3,8 +3,6 @@
 That is needed when the zone's volumes were rolled back, so that the slice's term is too high.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator.errors import FactsChanged

@@ -13,7 +13,3 @@ Begin with ``reconciler``, which reconciles one zone.
 - ``fixtures``, ``tenants``, ``departures``: reconcile fixtures.
 - ``metrics``, ``probes``: monitoring of the operator.
 """
-
-from onezone_operator import compat
-
-compat.install(__name__)

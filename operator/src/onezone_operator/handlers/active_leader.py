@@ -1,7 +1,5 @@
 """Finds the API address of a zone's leader, for queries that its /status does not answer."""
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.kube.observe import Credentials
 from onezone_operator.models.observed import ObservedZone

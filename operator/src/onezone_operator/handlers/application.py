@@ -1,7 +1,5 @@
 """Runs the operator in kopf, which handles signals and calls ``startup``."""
 
-from __future__ import annotations
-
 import kopf
 
 from onezone_operator.config import Settings

@@ -1,7 +1,5 @@
 """Observes a zone's companions, FireEdge and OneFlow: their credentials and their pods."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Tracks deleted fixtures (resources such as OneHost) whose objects still exist in the zone."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Reads the zone's ENDPOINT attribute while its API serves both HTTP and HTTPS."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator.errors import ZoneError

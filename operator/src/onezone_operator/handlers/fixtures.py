@@ -4,8 +4,6 @@ An ``Outage`` says why the zone cannot be changed now. ``is_brief`` means that t
 unavailable for less than a minute, if at all, so that statuses need not report it yet.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json
@@ -333,7 +331,7 @@ class FixtureReconciler:
                 memory.served[fixture.metadata.uid] = self.clock()
                 try:
                     await executor.reconcile(fixture)
-                except (Conflict, NotFound):
+                except Conflict, NotFound:
                     pass  # It has changed, which triggers another reconciliation.
                 except (KubeError, ZoneError) as error:
                     ERRORS.labels(type(error).__name__).inc()

@@ -3,8 +3,6 @@
 The copies live only in this process, whose cache holds the same Secrets anyway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

@@ -5,8 +5,6 @@ Lease is lost. In addition, ``check`` precedes every write, so that a process th
 long pause in the middle of a reconciliation writes nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

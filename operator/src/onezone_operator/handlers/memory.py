@@ -3,8 +3,6 @@
 Losing it costs a few API calls, and the copies from which deleted Secrets are restored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

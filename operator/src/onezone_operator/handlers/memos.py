@@ -4,11 +4,8 @@ A request records its start in its status, and acts in a later reconciliation. S
 written before it acts. Like statuses, memos are written also while the zone is paused.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import TypeVar
 
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, KubeError, NotFound
@@ -21,9 +18,6 @@ from onezone_operator.reconcile.memos import plan_request_memo, plan_zone_memo, 
 
 RESOURCES_MAX = 16
 """Resources written in one reconciliation, so that many old backups do not delay a repair."""
-
-M = TypeVar("M", bound=Metadata)
-R = TypeVar("R", bound=Request)
 
 
 @dataclass(slots=True)
@@ -54,7 +48,7 @@ class MemoKeeper:
         zone = zone.model_copy(update={"metadata": metadata})
         return zone, replace(observed, tasks=tasks, backups=backups)
 
-    async def _update_requests(
+    async def _update_requests[R: Request](
         self, stored: tuple[R, ...], recalled: tuple[R, ...]
     ) -> tuple[R, ...]:
         """Write each request's outdated memo and recovered status, the newest request first.
@@ -73,7 +67,7 @@ class MemoKeeper:
             updated.append(request.model_copy(update={"metadata": metadata}))
         return tuple(reversed(updated))
 
-    async def _write(
+    async def _write[M: Metadata](
         self, kind: str, metadata: M, annotations: dict[str, str], status: Manifest | None = None
     ) -> M:
         """Write a resource's ``status``, if given, and then its memo (``annotations``), if any.
@@ -102,7 +96,7 @@ class MemoKeeper:
             if annotations:
                 written = await write_memo(self.kube, kind, metadata, annotations)
                 metadata = metadata.model_validate(written["metadata"])
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             pass  # It has changed, which triggers another reconciliation.
         except KubeError as error:
             self.budget = 0  # A webhook that hangs would make each further write wait too.

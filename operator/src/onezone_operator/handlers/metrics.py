@@ -1,7 +1,5 @@
 """Prometheus metrics of the operator and of the zones that it manages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime
 

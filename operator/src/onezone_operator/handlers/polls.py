@@ -1,7 +1,5 @@
 """Polls an idle zone, to find out cheaply whether it needs a reconciliation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from datetime import datetime
 

@@ -3,8 +3,6 @@
 Only readiness depends on them: a restart repairs no role, namespace or CRD.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass

@@ -4,17 +4,13 @@ This needs no list of the plan's inputs, and covers those that wake no zone: Nod
 cert-manager's Certificate, and the answers of the zone's leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TypeVar, cast
+from typing import cast
 
 from onezone_operator.errors import OperatorError
 
-_Api = TypeVar("_Api")
-_Answer = TypeVar("_Answer")
 _Method = Callable[..., Awaitable[object]]
 
 
@@ -32,13 +28,13 @@ class Reads:
     def __init__(self) -> None:
         self._reads: list[_Read] = []
 
-    def through(self, api: _Api) -> _Api:
+    def through[Api](self, api: Api) -> Api:
         """Return a stand-in for ``api`` that records each call. Use it only to read."""
-        return cast("_Api", _Recorder(api, self))
+        return cast("Api", _Recorder(api, self))
 
-    async def record(
-        self, method: Callable[..., Awaitable[_Answer]], /, *arguments: object, **options: object
-    ) -> _Answer:
+    async def record[Answer](
+        self, method: Callable[..., Awaitable[Answer]], /, *arguments: object, **options: object
+    ) -> Answer:
         """Call ``method``, and record its answer before returning or raising it."""
         try:
             answer = await method(*arguments, **options)

@@ -4,8 +4,6 @@ The status is written before the step is executed. It announces the step, and re
 route has been wrong. This module does not depend on kopf.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 A step's key is a string that identifies it across retries.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import datetime
 

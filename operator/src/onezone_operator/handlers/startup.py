@@ -5,8 +5,6 @@ the operator is down. Reconciliations read from the cache that ``kube.informer``
 does not report deletions that happen while its watch is broken.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools

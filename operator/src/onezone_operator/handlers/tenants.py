@@ -7,8 +7,6 @@ Each namespace has its own task and memory, and each login reads its own lists o
 nothing that is read for one login, or declared in one namespace, can reach another.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta

@@ -5,8 +5,6 @@ backs off exponentially. An idle zone is only polled, in a queue of its own, so 
 for a poll.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

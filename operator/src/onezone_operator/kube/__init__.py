@@ -12,7 +12,6 @@ Begin with ``interface``, the API that all others use. Then read ``observe`` and
 - Each other module reads or writes the objects of one feature, such as ``backups`` or ``lease``.
 """
 
-from onezone_operator import compat
 from onezone_operator.kube.cache import CachedKube
 from onezone_operator.kube.client import KubeClient
 from onezone_operator.kube.informer import WATCHED, Informers
@@ -31,5 +30,3 @@ __all__ = [
     "LeaseClient",
     "Store",
 ]
-
-compat.install(__name__)

@@ -4,8 +4,6 @@ The creator of an object manages all its fields, and an apply removes only those
 manages. So a port, a volume or an annotation that leaves the spec would stay for good.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, FactsChanged, NotFound
 from onezone_operator.kube.interface import KubeApi

@@ -4,8 +4,6 @@ Objects are applied server-side by one field manager. Callers apply only what ha
 stable zone causes no writes.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from typing import Any

@@ -5,8 +5,6 @@ A server's identity is the subject alternative name ``URI:onezone://<zone uuid>/
 Keys are random, so these are not pure builders: ``execute`` calls them once and stores the result.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Reads and writes OneZoneBackups and their Jobs."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import replace

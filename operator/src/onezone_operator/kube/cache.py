@@ -9,13 +9,11 @@ Three rules make stale data harmless (see docs/explanation/operator.md):
   stale data.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any
 
-from onezone_operator import compat, naming
+from onezone_operator import naming
 from onezone_operator.errors import NotFound, NotWatched, Unavailable
 from onezone_operator.kube.cluster_cache import ClusterCache
 from onezone_operator.kube.informer import WATCHED
@@ -51,7 +49,6 @@ Key = tuple[str, str, str]
 class CachedKube:
     """A write-through cache of the Kubernetes API."""
 
-    @compat.takes_doubt
     def __init__(
         self,
         api: KubeApi,

@@ -1,7 +1,5 @@
 """Parses Secrets with certificates into facts, which never contain a key."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 
@@ -113,7 +111,7 @@ def _fits(certificate: x509.Certificate, key: bytes) -> bool:
     """Return True if ``key`` is the certificate's private key, as unencrypted PEM."""
     try:
         private = serialization.load_pem_private_key(key, password=None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return False
     return private.public_key() == certificate.public_key()
 
@@ -125,7 +123,7 @@ def _is_issued_by(certificate: x509.Certificate, authority: bytes | None) -> boo
         return False
     try:
         certificate.verify_directly_issued_by(parent)
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return False
     return True
 
@@ -134,7 +132,7 @@ def _names(certificate: x509.Certificate) -> frozenset[str]:
     """Return the DNS names and IP addresses among a certificate's subject alternative names."""
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (x509.ExtensionNotFound, ValueError):
+    except x509.ExtensionNotFound, ValueError:
         return frozenset()
     addresses = map(str, names.get_values_for_type(x509.IPAddress))
     return frozenset(names.get_values_for_type(x509.DNSName)) | frozenset(addresses)

@@ -4,8 +4,6 @@ The generated models are not used: manifests are plain data, and drift detection
 exactly as the API server sent them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

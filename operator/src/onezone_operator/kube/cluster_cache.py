@@ -3,8 +3,6 @@
 They are optional, so they have a watch of their own, whose failure stops no zone.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Self
@@ -67,7 +65,7 @@ class ClusterCache:
                 self._volumes[name] = compacted(
                     await self._client.get("PersistentVolume", "", name)
                 )
-            except (Forbidden, NotFound):
+            except Forbidden, NotFound:
                 self._volumes[name] = None
         if (volume := self._volumes.get(name)) is None:
             raise NotFound(f"PersistentVolume {name}")

@@ -1,7 +1,5 @@
 """Makes the objects that the operator keeps in memory smaller."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import Any
 

@@ -3,8 +3,6 @@
 The keys are derived from serveradmin's password. A ``ZoneAnswer`` has that password or its hash.
 """
 
-from __future__ import annotations
-
 import hashlib
 
 from onezone_operator import naming

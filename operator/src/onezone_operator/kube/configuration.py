@@ -4,8 +4,6 @@ That file is stored in a Secret of the operator, the *configuration copy*. Pods 
 copy, so a user's Secret that is broken or deleted stops no server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

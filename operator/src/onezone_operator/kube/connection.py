@@ -1,7 +1,5 @@
 """Logs in to the API server, and verifies its certificate as kubectl does, on every Python."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Awaitable, Callable
 

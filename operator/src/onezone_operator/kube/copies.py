@@ -3,8 +3,6 @@
 A copy was restored under another name or namespace, and keeps the mark until it is activated.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, FactsChanged, NotFound
 from onezone_operator.kube.interface import KubeApi

@@ -1,7 +1,5 @@
 """Events on a OneZone or a fixture, for ``kubectl describe`` and ``kubectl get events``."""
 
-from __future__ import annotations
-
 import uuid
 from datetime import datetime
 

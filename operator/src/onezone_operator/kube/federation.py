@@ -1,7 +1,5 @@
 """Reads the token with which a zone joins its federation."""
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.kube.apply import read_secret, secret_data
 from onezone_operator.kube.interface import KubeApi

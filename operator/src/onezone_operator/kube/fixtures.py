@@ -1,10 +1,8 @@
 """Reads and writes fixtures (resources such as OneHost), and reads their Secrets."""
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import NotFound
@@ -13,8 +11,6 @@ from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.fixture import AnyFixture, FixtureStatus
 from onezone_operator.models.fixture_kinds import FIXTURES, LOGIN_KINDS
 from onezone_operator.models.observed import Manifest
-
-F = TypeVar("F", bound=AnyFixture)
 
 
 async def list_fixtures(kube: KubeApi, namespace: str, zone: str) -> list[tuple[str, Manifest]]:
@@ -102,7 +98,9 @@ def named_secrets(field: str, value: Any) -> Iterator[str]:
             yield from named_secrets(key, child)
 
 
-async def write_fixture_status(kube: KubeApi, fixture: F, status: FixtureStatus) -> F:
+async def write_fixture_status[F: AnyFixture](
+    kube: KubeApi, fixture: F, status: FixtureStatus
+) -> F:
     """Write the status, and return the fixture as it is then.
 
     Raises:
@@ -113,7 +111,7 @@ async def write_fixture_status(kube: KubeApi, fixture: F, status: FixtureStatus)
     return await _patch(kube, fixture, {}, {"status": content})
 
 
-async def set_finalizer(kube: KubeApi, fixture: F, *, is_wanted: bool) -> F:
+async def set_finalizer[F: AnyFixture](kube: KubeApi, fixture: F, *, is_wanted: bool) -> F:
     """Add or remove the operator's finalizer, and return the updated fixture.
 
     Raises ``Conflict`` if the fixture has changed since it was read.
@@ -123,7 +121,9 @@ async def set_finalizer(kube: KubeApi, fixture: F, *, is_wanted: bool) -> F:
     return await _patch(kube, fixture, {"finalizers": finalizers or None}, {})
 
 
-async def _patch(kube: KubeApi, fixture: F, metadata: Manifest, status: Manifest) -> F:
+async def _patch[F: AnyFixture](
+    kube: KubeApi, fixture: F, metadata: Manifest, status: Manifest
+) -> F:
     """Patch a fixture's status if ``status`` is given, or else its metadata. Return the result.
 
     Raises ``Conflict`` if the fixture has changed since it was read.

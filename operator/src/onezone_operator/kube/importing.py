@@ -1,7 +1,5 @@
 """Checks and reads the Secrets that the import of an OpenNebula database needs."""
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.errors import FactsChanged
 from onezone_operator.kube.apply import read_secret, secret_data

@@ -6,8 +6,6 @@ Whenever a watch cannot resume, the kind is listed again, so that no deletion is
 in each namespace fails and recovers by itself. ``check`` says whether the store may answer for it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random

@@ -1,7 +1,5 @@
 """The operator's interface to the Kubernetes API, and the kinds that it uses."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Protocol
 

@@ -1,7 +1,5 @@
 """Keeps the PersistentVolume of a replaced server when its PVC is deleted."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

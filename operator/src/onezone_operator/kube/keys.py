@@ -1,7 +1,5 @@
 """Generates, reads and restores the Secrets with a zone's irreplaceable keys."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """API calls on the operator's Lease. ``reconcile.leader_election`` decides which to make."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime

@@ -3,8 +3,6 @@
 A write that fails blocks nothing: it is reported, and retried with backoff.
 """
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ The operator may lack the right to read either. So a failed read never fails a r
 facts are then absent.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Mapping
 

@@ -4,8 +4,6 @@ Facts are the parsed observations from which the operator plans. They never cont
 password.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Mapping, Sequence

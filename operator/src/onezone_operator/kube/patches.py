@@ -1,7 +1,5 @@
 """Reads and writes objects that the operator patches: for labels, and for a second IP family."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from onezone_operator import naming

@@ -4,8 +4,6 @@ It adds lists across namespaces, logs, dry runs, and calls to servers through th
 Forbidden objects are treated as missing and their kinds recorded, except ``_NEEDED``.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import AsyncIterator, Mapping
 from pathlib import Path

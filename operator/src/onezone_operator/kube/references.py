@@ -4,8 +4,6 @@ Servers start without most of these, so nothing else would report them. They are
 so they are read only until the spec is in force: a zone at rest asks the API server nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from onezone_operator import naming

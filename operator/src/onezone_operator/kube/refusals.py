@@ -4,8 +4,6 @@ Most say so only in Events. Those are read only for an object that lacks somethi
 zone costs no request, and an Event stops counting as soon as its cause is gone.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -6,8 +6,6 @@ the current pods are annotated with a hash of the rest of the template. The same
 of ``resources.startup``, which an upgrade of the operator changes.
 """
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 

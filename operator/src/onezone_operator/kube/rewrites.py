@@ -3,8 +3,6 @@
 The record is an annotation on the object: see ``resources.rewrites``.
 """
 
-from __future__ import annotations
-
 import contextlib
 
 from onezone_operator import naming

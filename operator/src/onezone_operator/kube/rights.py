@@ -1,7 +1,5 @@
 """Asks Kubernetes for a right that an installation may lack, before it is needed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator.errors import KubeError

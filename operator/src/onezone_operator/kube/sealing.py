@@ -1,7 +1,5 @@
 """Observes the Secrets of sealed (encrypted) backups, without returning their values."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from onezone_operator import naming

@@ -3,8 +3,6 @@
 No error quotes a key. pyrage is imported on first use, to save the memory where nothing is sealed.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re
@@ -50,7 +48,7 @@ def read_identities(recovery_key: str) -> list[Any]:
     lines = _lines(recovery_key) or [""]
     try:
         return [pyrage.x25519.Identity.from_str(line.upper()) for line in lines]
-    except (pyrage.IdentityError, ValueError):
+    except pyrage.IdentityError, ValueError:
         raise Invalid("it is no recovery key, which has only lines AGE-SECRET-KEY-1…") from None
 
 

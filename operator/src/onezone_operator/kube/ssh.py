@@ -1,7 +1,5 @@
 """The SSH key with which a zone's servers log in to its hosts."""
 
-from __future__ import annotations
-
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import (
     Encoding,

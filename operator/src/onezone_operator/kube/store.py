@@ -7,8 +7,6 @@ reconciliation. ``kube.informer`` fills the cache; there is no I/O here.
 A *silent place* wakes no zone, because kopf watches it and does that.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Collection, Iterable, Iterator

@@ -4,8 +4,6 @@ Both require the observed version, because a request of a killed operator may ar
 successor has moved on.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.errors import (
     Conflict,

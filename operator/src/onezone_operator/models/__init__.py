@@ -16,7 +16,3 @@ one reconciliation has read from Kubernetes and the servers).
 
 Each other module defines a section of a OneZone's spec.
 """
-
-from onezone_operator import compat
-
-compat.install(__name__)

@@ -1,7 +1,5 @@
 """Affinity and topology spread constraints, spelled as in a pod: parts of spec.scheduling."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field

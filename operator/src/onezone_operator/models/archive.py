@@ -1,7 +1,5 @@
 """spec.archive: the continuous archive of a zone's log."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import ConfigDict, Field

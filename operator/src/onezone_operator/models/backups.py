@@ -1,7 +1,5 @@
 """Storage, schedule and retention of backups, shared by OneZone and OneZoneBackup."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import ConfigDict, Field

@@ -1,7 +1,5 @@
 """The base class, field types and CEL helpers of the custom resources."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Annotated, Any
 

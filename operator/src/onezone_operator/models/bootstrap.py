@@ -1,7 +1,5 @@
 """What a new zone starts from: a part of a OneZone's spec, and an import's part of the status."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field

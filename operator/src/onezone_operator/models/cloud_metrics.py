@@ -1,7 +1,5 @@
 """The metrics of hosts, datastores and VMs: a part of a OneZone's spec."""
 
-from __future__ import annotations
-
 from onezone_operator.models.base import Model, SecretReference
 
 

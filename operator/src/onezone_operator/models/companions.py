@@ -1,7 +1,5 @@
 """FireEdge and OneFlow, the companions of a zone: parts of a OneZone's spec, and their facts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

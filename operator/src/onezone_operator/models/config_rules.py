@@ -5,8 +5,6 @@ attributes are *owned* (only the operator sets them), and which are guarded (the
 list them in the chart's ``allowed.config``).
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from fnmatch import fnmatchcase

@@ -1,7 +1,5 @@
 """The web console: a part of a OneZone's spec, and its address in the status."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import ConfigDict, Field

@@ -1,7 +1,5 @@
 """Marks copies of a zone, and lists the fields that a copy must not share with its original."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from typing import Any

@@ -3,8 +3,6 @@
 The result is committed in ``crds/``, and a test fails if it is out of date.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import Any, cast

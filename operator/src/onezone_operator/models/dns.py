@@ -1,7 +1,5 @@
 """How a zone's pods resolve names: parts of spec.pods."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

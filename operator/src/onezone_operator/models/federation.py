@@ -1,7 +1,5 @@
 """Federation: a part of a OneZone's spec and status."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

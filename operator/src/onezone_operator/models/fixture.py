@@ -3,8 +3,6 @@
 ``models.fixture_kinds`` has the kinds, and the package ``fixtures`` plans their changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Annotated, Any, ClassVar, Generic, Literal, TypeVar
 
@@ -233,7 +231,7 @@ class FixtureMetadata(RequestMetadata):
 Spec_co = TypeVar("Spec_co", bound=FixtureSpec, covariant=True)
 
 
-class Fixture(Model, Generic[Spec_co]):
+class Fixture(Model, Generic[Spec_co]):  # noqa: UP046 - covariance cannot be inferred
     """A resource that declares one object of a zone. The name of a subclass is its kind."""
 
     FIXED: ClassVar[tuple[str, ...]] = ()

@@ -1,7 +1,5 @@
 """The kinds of fixtures that say who reaches what: security groups and VDCs."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import Field

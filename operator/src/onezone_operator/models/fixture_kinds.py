@@ -1,8 +1,6 @@
 """The kinds of fixtures. Their CRDs and reference page are generated from these classes."""
 
-from __future__ import annotations
-
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal, cast
 
 from pydantic import ConfigDict, Field
 
@@ -100,7 +98,7 @@ class AddressRange(Model):
     # A factory keeps the default out of the CRD. If the API server filled it in, the stored list
     # would differ from the applied one for ever.
     type: Literal["IP4", "IP6", "IP6_STATIC", "IP4_6", "IP4_6_STATIC", "ETHER"] = Field(
-        default_factory=lambda: "IP4"
+        default_factory=lambda: cast("Any", "IP4")
     )
     """Which addresses a lease has; IP4 when absent."""
 

@@ -1,7 +1,5 @@
 """Hook scripts and the event port: parts of a OneZone's spec."""
 
-from __future__ import annotations
-
 from onezone_operator.models.backups import NameReference
 from onezone_operator.models.base import Model
 

@@ -1,7 +1,5 @@
 """The JSON that ``onedb import --short-report`` leaves as a container's termination message."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import BaseModel, Field, ValidationError

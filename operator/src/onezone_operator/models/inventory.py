@@ -4,8 +4,6 @@ A *derived object* is built from the spec and from other objects, and is recreat
 missing. An *irreplaceable* one holds keys or data, and is created only once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """spec.jobs: settings of the Jobs that the operator creates for a zone."""
 
-from __future__ import annotations
-
 from onezone_operator.models.base import Model
 from onezone_operator.models.scheduling import Resources
 

@@ -1,7 +1,5 @@
 """Facts about a zone's irreplaceable keys and the operator's login. They contain no key."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

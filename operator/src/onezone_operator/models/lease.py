@@ -1,7 +1,5 @@
 """The observed state of the Lease that elects the active replica of the operator."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 LEASE_SECONDS = 15.0

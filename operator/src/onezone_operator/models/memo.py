@@ -4,8 +4,6 @@ Backup tools bring a resource back with its annotations, but with a new UID and 
 Anyone who may edit a resource may edit its memo, so each reader checks what it takes from one.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from pydantic import Field, ValidationError

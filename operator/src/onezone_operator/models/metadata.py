@@ -1,7 +1,5 @@
 """The metadata of a custom resource."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from onezone_operator.models.base import Model

@@ -3,8 +3,6 @@
 Peers are spelled as in Kubernetes' own NetworkPolicy.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field

@@ -1,7 +1,5 @@
 """Facts about the cluster's nodes, and which of them a zone's servers may use."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -93,6 +91,6 @@ def _meets(labels: Mapping[str, str], requirement: Mapping[str, Any]) -> bool:
         return (value is not None) is (operator == "Exists")
     try:
         difference = int(value or "") - int(values[0])
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return False
     return difference > 0 if operator == "Gt" else difference < 0

@@ -1,7 +1,5 @@
 """Single sign-on: a part of a OneZone's spec."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """OneGate: a part of a OneZone's spec."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

@@ -4,8 +4,6 @@
 CEL rules and their messages are declared next to the fields that they validate.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 from pydantic import AliasPath, ConfigDict, Field

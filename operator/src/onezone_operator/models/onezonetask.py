@@ -3,8 +3,6 @@
 The CRD is generated from these classes, as in ``models.onezone``.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field

@@ -1,7 +1,5 @@
 """How the servers reach marketplaces: a part of a OneZone's spec."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

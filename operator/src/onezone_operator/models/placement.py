@@ -3,8 +3,6 @@
 They depend on the cluster's nodes and on earlier attempts, so they are recorded on the StatefulSet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any
 

@@ -1,7 +1,5 @@
 """spec.pods: what a platform's rules require of every pod of a zone."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field

@@ -4,8 +4,6 @@ The operator never writes these values into the spec, where a GitOps sync would 
 from the *effective* spec, which ``OneZone.with_profile`` builds with this module.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The record of a zone's profile, in its status, its memo and its sealed backups."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Parses and compares Kubernetes resource quantities."""
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 from typing import Annotated, Any

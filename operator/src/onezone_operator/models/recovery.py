@@ -1,7 +1,5 @@
 """The point in an archive of the log to which a zone is restored."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import ConfigDict, Field

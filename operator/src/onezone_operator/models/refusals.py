@@ -1,7 +1,5 @@
 """Facts about what Kubernetes has refused, to the operator or to a controller that works for it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

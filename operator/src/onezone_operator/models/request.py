@@ -3,8 +3,6 @@
 A request starts and finishes once. Its condition Succeeded is Unknown until it has finished.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

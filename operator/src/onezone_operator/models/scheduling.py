@@ -1,7 +1,5 @@
 """The resources and placement of servers: parts of a OneZone's spec."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import Field

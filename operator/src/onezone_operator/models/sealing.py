@@ -1,7 +1,5 @@
 """spec.sealing, the bundle that a sealed backup carries, and the record of its restore."""
 
-from __future__ import annotations
-
 import gzip
 import zlib
 from collections.abc import Mapping
@@ -76,7 +74,7 @@ class Bundle(Model):
         try:
             stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
             return cls.model_validate_json(stream.decompress(packed, UNPACKED_MAX))
-        except (zlib.error, ValidationError):
+        except zlib.error, ValidationError:
             raise Invalid(
                 "the backup's settings are unreadable: did a newer operator write them?"
             ) from None
@@ -103,7 +101,7 @@ class Unsealed(Model):
         """
         try:
             record = cls.model_validate_json(annotations[naming.UNSEALED_ANNOTATION])
-        except (KeyError, ValidationError):
+        except KeyError, ValidationError:
             return None
         return record if record.uid == uid else None
 

@@ -1,7 +1,5 @@
 """spec.standby and status.standby: a zone that follows another zone's archive."""
 
-from __future__ import annotations
-
 from itertools import accumulate
 from typing import Annotated, Literal
 

@@ -1,7 +1,5 @@
 """The status of a OneZone. ``models.crd`` generates the CRD's status from these classes."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import Field

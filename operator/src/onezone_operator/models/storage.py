@@ -1,7 +1,5 @@
 """The servers' database and volumes: parts of a OneZone's spec."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal, Self
 
 from pydantic import ConfigDict, Field, model_validator

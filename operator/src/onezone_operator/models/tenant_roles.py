@@ -3,8 +3,6 @@
 The *tenant kinds* are the custom resources that allow this, such as OneVM.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.fixture_kinds import LOGIN_KINDS
 

@@ -1,7 +1,5 @@
 """HTTPS for clients: a part of a OneZone's spec."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field

@@ -1,7 +1,5 @@
 """When running servers are replaced: a part of a OneZone's spec."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """OneVM. Its CRD and its part of the fixtures' reference page are generated from these classes."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import Field

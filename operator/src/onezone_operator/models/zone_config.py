@@ -5,8 +5,6 @@ Messages end up in the status and in logs, so they never quote a value.
 A *setting* is one value in oned.conf.
 """
 
-from __future__ import annotations
-
 import difflib
 import itertools
 import re
@@ -168,7 +166,7 @@ def _attribute(name: str, content: Any) -> Iterator[Setting]:
         )
         if rule.items is not None and not is_vector:
             raise BadConfig(f"{name} must be a map of its items")
-        if is_vector and (rule.is_free or rule.items is not None):
+        if is_vector and isinstance(occurrence, dict) and (rule.is_free or rule.items is not None):
             for path, value in _named(occurrence, name):
                 yield Setting(path, position, _value(path, value))
         else:

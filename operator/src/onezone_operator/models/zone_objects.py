@@ -1,7 +1,5 @@
 """A zone's objects, such as hosts and images, as its API returns them in XML, and calls on them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -12,7 +12,3 @@ Begin with ``main``, which has the commands that only read.
 - ``follow``: creates tasks and waits for them. ``direct``: calls the leader instead.
 - ``session``, ``files``, ``completion``: options, input files and shell completion.
 """
-
-from onezone_operator import compat
-
-compat.install(__name__)

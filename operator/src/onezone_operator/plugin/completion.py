@@ -3,8 +3,6 @@
 The shell blocks meanwhile, so nothing is completed if the cluster does not answer at once.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 
@@ -77,5 +75,5 @@ def _read(context: click.Context, read: _Reader) -> list[CompletionItem]:
 
     try:
         return asyncio.run(call())
-    except (OperatorError, ValidationError, TimeoutError):
+    except OperatorError, ValidationError, TimeoutError:
         return []

@@ -1,7 +1,5 @@
 """``kubectl onezone console``: opens a zone's web console, through a port-forward if necessary."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

@@ -1,7 +1,5 @@
 """Builds the manifest of a zone's copy, for ``restore --as``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

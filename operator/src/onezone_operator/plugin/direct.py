@@ -3,8 +3,6 @@
 The user must be allowed to read oneadmin's credentials.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

@@ -2,12 +2,10 @@
 on what a GitOps sync does to the change.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final
 
 import click
 
@@ -25,10 +23,8 @@ _FORMER_MANAGER: Final = "kubectl-onezone"
 PAUSES_SECONDS = (0.0, 0.0, 0.05, 0.1, 0.2, 0.4, 0.8)
 """Between attempts. Together they outlast the second that a request's name contains."""
 
-T = TypeVar("T")
 
-
-async def retried(attempt: Callable[[], Awaitable[T]]) -> T:
+async def retried[T](attempt: Callable[[], Awaitable[T]]) -> T:
     """Return the result of ``attempt``, which reads and then writes. Repeat it after a conflict."""
     for pause in PAUSES_SECONDS:
         with contextlib.suppress(Conflict, FactsChanged):

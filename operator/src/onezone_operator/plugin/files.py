@@ -1,7 +1,5 @@
 """Reads the text files that users pass to commands, and creates files that must not be lost."""
 
-from __future__ import annotations
-
 import codecs
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Formats a zone's fixtures for ``status``, ``explain`` and ``report``, without I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Both kinds are called requests, and have the type ``Asked``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import time

@@ -3,8 +3,6 @@
 ``raw`` is a OneZone's manifest.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -112,7 +110,7 @@ async def gather_fixtures(kube: KubeReader, zone: OneZone) -> Fixtures:
             ]
         except NotFound:
             return []  # The CRD is not installed.
-        except (KubeError, ValidationError):
+        except KubeError, ValidationError:
             unread.add(kind)
             return []
 

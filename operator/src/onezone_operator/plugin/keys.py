@@ -1,7 +1,5 @@
 """Implements ``kubectl onezone restore-keys``, which brings back a zone's lost Secrets."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from collections.abc import Callable, Iterable

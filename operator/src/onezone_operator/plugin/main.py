@@ -5,8 +5,6 @@ Commands that change a zone are in ``plugin.operations``. ``main`` documents the
 ``explain`` assumes that the operator's allowlist, the Helm value ``allowed``, permits everything.
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

@@ -7,8 +7,6 @@ and 4 on a timeout, after which the operation continues.
 command ``reclaim`` updates a restored database with the VMs found on the hosts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, get_args
 

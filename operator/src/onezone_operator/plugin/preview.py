@@ -3,8 +3,6 @@
 It runs the operator's planner on the zone's objects, and only reads.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import redirect_stdout

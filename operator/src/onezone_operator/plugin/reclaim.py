@@ -5,8 +5,6 @@ has answered or is *given up*. ``mode`` is "", "force" (even if the VM's host di
 (keep the database as it is, and unlock the VM).
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 import xml.etree.ElementTree as ET
@@ -119,7 +117,7 @@ class _Leader:
                 self._facts = await gather.gather(self._kube, manifest)
             try:
                 return await direct.call_leader(self._kube, self._facts, method, *parameters)
-            except (ZoneRefused, Forbidden):
+            except ZoneRefused, Forbidden:
                 raise
             except OperatorError:
                 if time.monotonic() >= deadline:

@@ -4,8 +4,6 @@ A report contains no Secrets. But a server could log one, or a user could put a 
 annotation, so every file is searched for the values of the zone's Secrets.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterable, Mapping, Sequence

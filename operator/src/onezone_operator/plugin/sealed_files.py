@@ -1,7 +1,5 @@
 """Reads the saved spec and Secrets out of a sealed backup's file, without keeping its database."""
 
-from __future__ import annotations
-
 import base64
 import io
 import json
@@ -55,7 +53,7 @@ def read_bundle(path: Path, recovery_key: str) -> tuple[str, Bundle]:
                 return details["zone_uuid"], bundle
     except pyrage.DecryptError:
         raise click.UsageError(f"{path} is no sealed backup for this recovery key") from None
-    except (OSError, tarfile.TarError, ValueError, LookupError, TypeError):
+    except OSError, tarfile.TarError, ValueError, LookupError, TypeError:
         raise click.UsageError(f"{path} is unreadable, damaged or incomplete") from None
     raise click.UsageError(f"{path} has no Secrets: it was not taken on Kubernetes")
 

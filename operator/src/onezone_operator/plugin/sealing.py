@@ -1,7 +1,5 @@
 """Implements ``kubectl onezone seal`` and ``take-key``, for sealed (encrypted) backups."""
 
-from __future__ import annotations
-
 import base64
 import functools
 from collections.abc import Mapping

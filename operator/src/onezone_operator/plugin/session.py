@@ -1,7 +1,5 @@
 """What all commands share: login, output formats, error handling, and their options."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math
@@ -89,7 +87,7 @@ class Commands(TopicGroup):
         """Run the command. Print an unexpected exception briefly, and exit with ``EXIT_UNREAD``."""
         try:
             return super().invoke(ctx)
-        except (click.ClickException, click.Abort, click.exceptions.Exit, BrokenPipeError):
+        except click.ClickException, click.Abort, click.exceptions.Exit, BrokenPipeError:
             raise
         except Exception as error:
             click.echo(f"error: {type(error).__name__}: {error}", err=True)

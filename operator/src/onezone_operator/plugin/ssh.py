@@ -1,7 +1,5 @@
 """The commands that make servers and hosts trust each other's SSH keys."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Sequence

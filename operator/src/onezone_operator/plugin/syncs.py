@@ -1,7 +1,5 @@
 """Tells from an object's metadata what a GitOps sync does to a change that the plugin has made."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator, Mapping, Sequence

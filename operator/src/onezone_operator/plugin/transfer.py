@@ -4,8 +4,6 @@ Both run ``kubectl exec`` in a short-lived pod that mounts the PVC. A file gets 
 it is complete, and its checksum is right.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hashlib

@@ -1,7 +1,5 @@
 """Renders the output of ``status`` and ``explain``. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime

@@ -19,13 +19,9 @@ objects), ``servers`` (members, pods and volumes), ``backup``, and ``reporting``
 Events). ``forecast`` simulates a sequence of steps.
 """
 
-from onezone_operator import compat
 from onezone_operator.reconcile.plan import plan
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
 from onezone_operator.reconcile.reporting.status import build_status
 from onezone_operator.reconcile.steps import Step
 
 __all__ = ["Diagnosis", "Health", "Step", "build_status", "diagnose", "plan"]
-
-compat.install(__name__)
-compat.install(f"{__name__}.servers")

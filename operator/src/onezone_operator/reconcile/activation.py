@@ -3,8 +3,6 @@
 An imported or restored zone is activated by a command. Only a standby has a spec field for that.
 """
 
-from __future__ import annotations
-
 from onezone_operator.reconcile.quorum import Diagnosis
 
 ADVICE = "not activated yet: stop OpenNebula, then run 'onezone activate {zone_id}'"

@@ -9,8 +9,6 @@ where the guard of ``helm upgrade`` evaluates them too. A new form also needs a 
 chart's templates/_allowance.tpl.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache, cached_property

@@ -5,8 +5,6 @@ declared in ``allowed_fields``, with the chart value that allows it. A OneZone w
 is not allowed is not reconciled: its servers keep running unchanged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from fnmatch import fnmatchcase
 from itertools import chain

@@ -3,8 +3,6 @@
 The operator's clock is that of a single node, so it is compared with the servers' time.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from onezone_operator.models.observed import ObservedZone

@@ -7,8 +7,6 @@ bootstrap, which rebuilds the cluster from one server, opens it as an inactive z
 history. The mark is removed once an administrator has activated the zone, so that it manages hosts.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

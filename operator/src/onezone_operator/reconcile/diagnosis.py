@@ -6,8 +6,6 @@ Only ``Healthy`` and ``Partial`` allow the plan to change members, the route or 
 A ``Diagnosis`` names the zone's Raft leader, its members and their health.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from onezone_operator.models.observed import ObservedZone

@@ -1,7 +1,5 @@
 """What the planners of one reconciliation share. Each value is derived at most once."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property, partial

@@ -7,14 +7,12 @@ Each function named ``_`` is registered with ``_after`` for a type of step, and 
 they would be after that step has succeeded. No function changes its arguments.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import singledispatch
 from typing import Any
 
-from onezone_operator import compat, naming
+from onezone_operator import naming
 from onezone_operator.models.observed import (
     SERVER_DAYS,
     Manifest,
@@ -74,7 +72,6 @@ _CERTIFICATE = timedelta(days=SERVER_DAYS)
 _NEW = "forecast"
 
 
-@compat.takes_address_type
 def forecast(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[Step, ...]:
     """Return the steps that the operator would take next, in order, without executing any.
 

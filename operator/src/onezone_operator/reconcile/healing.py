@@ -6,8 +6,6 @@ The request is the OneZoneTask that ``kubectl onezone replace`` creates, for a l
 A member is lost if it is unreachable, and its node is down or deleted.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from onezone_operator import naming

@@ -1,7 +1,5 @@
 """Reads a zone's UUID, and whether its database exists, from the CA's Secret and the status."""
 
-from __future__ import annotations
-
 from onezone_operator.models.memo import Memo, first_uid, read_memo
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone

@@ -3,8 +3,6 @@
 A zone is *idle* while its step is ``Nothing``.
 """
 
-from __future__ import annotations
-
 import zlib
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

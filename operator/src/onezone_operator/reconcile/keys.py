@@ -4,8 +4,6 @@ Once the database exists, no key is generated: hosts, clients and the stored dat
 one. ``models.inventory`` declares the keys. ``reconcile.profile`` reports a lost sealing key.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

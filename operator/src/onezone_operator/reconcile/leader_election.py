@@ -5,8 +5,6 @@ Lease has been unchanged. The holder measures how long it has failed to renew it
 (``RENEW_DEADLINE_SECONDS``) well before others may take over (``LEASE_SECONDS``).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from onezone_operator.models.lease import LEASE_SECONDS, LeaseFacts

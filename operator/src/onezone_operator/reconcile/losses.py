@@ -1,7 +1,5 @@
 """Lists what a zone has lost of its irreplaceable objects, which ``models.inventory`` declares."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 

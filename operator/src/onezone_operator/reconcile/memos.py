@@ -5,12 +5,10 @@ it was saved. The exceptions are a task that still needs its confirmation, and a
 servers have been told of: each volume records that, and carries it out only once.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import datetime
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from onezone_operator.models.memo import Memo, build_memo, first_uid, has_returned, read_memo
 from onezone_operator.models.observed import ObservedZone
@@ -27,9 +25,6 @@ from onezone_operator.reconcile.quorum import diagnose
 from onezone_operator.reconcile.servers.federation import used_token
 from onezone_operator.reconcile.verdict import Verdict, progress
 from onezone_operator.resources.storages import file_location
-
-R = TypeVar("R", bound=Request)
-T = TypeVar("T", bound=Request | OneZone)
 
 _ZONE_FIELDS: dict[str, Any] = {
     "zone_uuid": True,
@@ -180,7 +175,7 @@ def _lacks_result(request: Request) -> bool:
     return has_returned(request.metadata) or bool(memo and memo.status and not request.is_started)
 
 
-def _as_saved(request: R, model: type[RequestStatus]) -> R:
+def _as_saved[R: Request](request: R, model: type[RequestStatus]) -> R:
     """Return the request with the status in its memo, if there is a valid one."""
     if (memo := read_memo(request.metadata)) is None or not memo.status:
         return request
@@ -199,7 +194,7 @@ def _check_times(*times: str | None) -> None:
             raise ValueError(time)
 
 
-def _finished(request: R, now: datetime) -> R:
+def _finished[R: Request](request: R, now: datetime) -> R:
     """Return a copy of the request with the status conditions of a finished one.
 
     An existing result is kept. Without one, the request is marked as failed, with the reason
@@ -211,7 +206,7 @@ def _finished(request: R, now: datetime) -> R:
     return _with_status(request, progress(request, verdict, now))
 
 
-def _with_status(resource: T, fields: dict[str, Any]) -> T:
+def _with_status[T: Request | OneZone](resource: T, fields: dict[str, Any]) -> T:
     """Return a copy of the resource with these fields of its status replaced."""
     status = resource.status.model_copy(update=fields)
     return cast("T", resource.model_copy(update={"status": status}))

@@ -4,8 +4,6 @@
 would do harm. One that may last for days, such as for a maintenance window, blocks nothing.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from onezone_operator.reconcile import (

@@ -1,10 +1,7 @@
 """Chooses exactly one step from the observed state of a zone. Nothing is changed here."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
-from onezone_operator import compat
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.facts import Facts
@@ -15,7 +12,6 @@ from onezone_operator.reconcile.rows import run_table
 from onezone_operator.reconcile.steps import Nothing, Step, Wait, WaitForCatchUp
 
 
-@compat.takes_address_type
 def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     """Choose the next step. ``zone.spec.image`` must be set, and ``now`` is in UTC.
 

@@ -5,8 +5,6 @@ Kubernetes checks some fields only when it creates a pod, which is after the rol
 old one, so they are checked here too.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator, Mapping

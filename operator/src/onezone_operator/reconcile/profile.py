@@ -4,8 +4,6 @@ The key is created once. If its Secret is lost, the zone stalls: backups under a
 open with the one that the user keeps. ``models.profile`` has the profile's values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from onezone_operator import naming

@@ -4,8 +4,6 @@ The switch is stored in the zone's database, so it needs no restart, and the res
 backup turns it off.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from onezone_operator.models.observed import ServerReport

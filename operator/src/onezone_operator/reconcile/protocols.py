@@ -11,8 +11,6 @@ The next stage is derived from the pods and the servers' reports. It is written 
 anything acts on it, and all builders and clients read it from there, as ``OneZone.api``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime

@@ -4,8 +4,6 @@ A leader is confirmed if two sources agree: its own view of its followers, and t
 majority of the voters. Otherwise the zone is Uncertain, and nothing is forced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -6,8 +6,6 @@ skipped, as its row in ``reconcile.order`` says.
 ``handlers.refusals`` stores and retries refused steps.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from onezone_operator import naming

@@ -5,8 +5,6 @@ changed since it finished, or that failed under an older operator, which did not
 Stalled.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

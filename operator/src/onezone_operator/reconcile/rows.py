@@ -5,8 +5,6 @@ ends it only if its row says so. Otherwise the plan keeps the wait, and reports 
 has a change to make.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ Each step's ``sentence`` describes it to users.
 Their effect depends on the content of Secrets, which a plan never sees, so most end a forecast.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Plans spec.standby.promote, and reports how far a standby has followed its primary."""
 
-from __future__ import annotations
-
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.standby import StandbyStatus
 from onezone_operator.reconcile.quorum import Diagnosis

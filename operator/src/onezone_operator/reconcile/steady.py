@@ -1,7 +1,5 @@
 """Describes a zone that waits for a leader, or for which the plan has nothing to change."""
 
-from __future__ import annotations
-
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.activation import advice, is_inactive

@@ -7,8 +7,6 @@ A new step needs a class here, a row in ``order``, a method in ``execute.executo
 it, and a function in ``forecast`` that simulates it.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from datetime import datetime

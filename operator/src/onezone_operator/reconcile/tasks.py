@@ -5,8 +5,6 @@ parameters that it started with, so its progress can always be observed. An unco
 not block others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ A ``Verdict`` is the status, reason and message of one status condition. A ``Sta
 one of the conditions Reconciled, Reconciling and Stalled is true.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime

@@ -14,7 +14,3 @@ Begin with ``children``, which combines ``servers``, ``pod``, ``services``, ``po
 - ``drift``, ``rewrites``, ``admission``: comparisons with live objects and quotas.
 - Each other module adds one field of the spec, such as ``oidc``, to oned.conf and the pods.
 """
-
-from onezone_operator import compat
-
-compat.install(__name__)

@@ -1,7 +1,5 @@
 """Builds a pod as the StatefulSet's controller would, and computes what it takes of a quota."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from decimal import Decimal
 

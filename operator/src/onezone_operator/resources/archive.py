@@ -4,8 +4,6 @@ The archive allows point-in-time recovery. An ``Access`` is a container's variab
 volumes for a storage.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator.models.backups import BackupStorage

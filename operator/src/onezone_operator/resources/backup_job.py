@@ -4,8 +4,6 @@ The Jobs' pods have none of the labels by which Services, the disruption budget 
 select a zone's servers.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

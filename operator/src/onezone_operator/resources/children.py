@@ -4,8 +4,6 @@ A ``Shape`` holds the builders' inputs other than the spec, such as the replica 
 existing StatefulSet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 

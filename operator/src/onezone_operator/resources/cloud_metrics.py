@@ -1,7 +1,5 @@
 """What spec.cloudMetrics adds to oned.conf and to the servers' pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

@@ -3,8 +3,6 @@
 These two programs are a zone's companions.
 """
 
-from __future__ import annotations
-
 from pathlib import PurePosixPath
 
 from onezone_operator import naming

@@ -3,11 +3,9 @@
 Grammar and attributes are OpenNebula's, with additions such as PEER and ADMIN.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
-from onezone_operator import compat, naming
+from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.tls import Protocols
@@ -212,7 +210,6 @@ def config_digest(zone: OneZone) -> str:
     return digest(build_oned_conf(zone))
 
 
-@compat.takes_founding
 def build_config_map(zone: OneZone, *, bootstrap: str, forced_bootstrap: str = "") -> Manifest:
     """Build the ConfigMap.
 

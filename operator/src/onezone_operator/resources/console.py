@@ -1,7 +1,5 @@
 """The Service and the Ingress of the web console."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

@@ -1,7 +1,5 @@
 """What the pods of servers and of Jobs have in common."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ applied from that same manifest (a removed field shows only in the hash). What a
 rewritten is no difference: see ``resources.rewrites``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 

@@ -5,8 +5,6 @@ server's init container does the import. It writes a backup to a scratch volume,
 prepare`` starts the zone as from any other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote

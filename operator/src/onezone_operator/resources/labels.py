@@ -4,8 +4,6 @@ An annotation lists the keys that came from the spec. So a label that leaves the
 and other tools' labels stay.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone

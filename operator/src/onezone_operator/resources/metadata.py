@@ -1,7 +1,5 @@
 """The metadata of a zone's objects: labels, owner, and the hash of the applied manifest."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from typing import Any

@@ -4,8 +4,6 @@ A server derives its schema from its own namespace and name (DB/SHARED). So a po
 another namespace with this configuration cannot open the original's schema.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from onezone_operator import naming

@@ -1,7 +1,5 @@
 """What a container needs for spec.outbound: a proxy, and further CAs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

@@ -3,8 +3,6 @@
 An ``Access`` is a container's environment variables, mounts and volumes for one purpose.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

@@ -3,8 +3,6 @@
 A zone without these settings must get the template unchanged, or upgrades would restart it.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

@@ -3,8 +3,6 @@
 The policies allow only what is needed. They are additive, so users can allow more with their own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit

@@ -4,8 +4,6 @@ For a new zone, the Job also decrypts the spec and Secrets in an encrypted backu
 into a Secret for the operator.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

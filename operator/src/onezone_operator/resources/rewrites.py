@@ -4,8 +4,6 @@ The API server's answer to an apply is the closest that the operator can get, so
 are no drift. The record is an annotation, which outlasts the operator and which the plugin sees.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 
@@ -39,7 +37,7 @@ def read_rewrites(live: Manifest | None) -> Rewrites:
     try:
         record = json.loads(annotations[naming.REWRITTEN_ANNOTATION])
         return {path: [str(applied), str(stored)] for path, (applied, stored) in record.items()}
-    except (KeyError, ValueError, TypeError, AttributeError, RecursionError):
+    except KeyError, ValueError, TypeError, AttributeError, RecursionError:
         return {}
 
 

@@ -1,7 +1,5 @@
 """Builds the volumes and mounts (``Access``) for the keys of sealed (encrypted) backups."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

@@ -1,7 +1,5 @@
 """Builds the servers' StatefulSet, and the PodDisruptionBudget that protects the quorum."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

@@ -1,10 +1,8 @@
 """Builds a zone's Services, the leader's EndpointSlice, and the servers' access to it."""
 
-from __future__ import annotations
-
 from typing import Any
 
-from onezone_operator import compat, naming
+from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata
@@ -139,7 +137,6 @@ def build_console_service(zone: OneZone, *, ready_only: bool) -> Manifest:
     }
 
 
-@compat.takes_address_type
 def build_leader_slice(zone: OneZone) -> Manifest:
     """Build the leader's EndpointSlice without endpoints.
 

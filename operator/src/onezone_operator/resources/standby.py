@@ -1,7 +1,5 @@
 """Builds the setting, mounts and credentials with which a standby reads its primary's archive."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator.models.onezone import OneZone

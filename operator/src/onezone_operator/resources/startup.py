@@ -4,8 +4,6 @@ They are the command of the init container and the startup probe. Both work with
 release. A change of them must restart no pod: see ``kube.revisions``.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from onezone_operator import naming

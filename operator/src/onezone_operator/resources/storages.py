@@ -3,8 +3,6 @@
 An ``Access`` is a set of environment variables, mounts and volumes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The API's certificate: its Secret, its names, and cert-manager's Certificate for it."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Builds the short-lived pod through which the plugin copies a backup from or to a PVC."""
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.memo import NOT_SAVED_LABELS

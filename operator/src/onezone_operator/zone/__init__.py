@@ -8,10 +8,7 @@ with ``interface``, which lists the calls.
 - ``objects``, ``vms``: access the hosts, VMs and other objects that Kubernetes resources declare.
 """
 
-from onezone_operator import compat
 from onezone_operator.zone.client import ZoneClient
 from onezone_operator.zone.interface import ApiAddress, ZoneApi
 
 __all__ = ["ApiAddress", "ZoneApi", "ZoneClient"]
-
-compat.install(__name__)

@@ -4,8 +4,6 @@ It connects to pod IPs, because DNS names can be slow to appear and a Service co
 A ``session`` is "user:password". A failed call raises ``ZoneError``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import ssl

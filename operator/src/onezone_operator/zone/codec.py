@@ -1,11 +1,9 @@
 """Encodes XML-RPC calls, and decodes their responses and ``/status``. Pure."""
 
-from __future__ import annotations
-
 import xmlrpc.client
 from collections.abc import Mapping
 from datetime import UTC, datetime
-from typing import Any, TypeVar
+from typing import Any
 from xml.etree import ElementTree as ET
 from xml.parsers.expat import ExpatError
 
@@ -27,8 +25,6 @@ from onezone_operator.models.observed import (
 from onezone_operator.models.status import ProblemStatus
 from onezone_operator.models.zone_objects import Parameter
 from onezone_operator.zone.failures import build_failure
-
-_T = TypeVar("_T")
 
 _TEXT_MAX = 600
 _LAG_SECONDS_MAX = 2**30
@@ -262,7 +258,7 @@ def _parse_certificate(data: Any) -> ReportedCertificate:
     )
 
 
-def _typed(value: Any, kind: type[_T]) -> _T:
+def _typed[T](value: Any, kind: type[T]) -> T:
     """Return ``value``, or raise ``TypeError`` unless it is a ``kind``.
 
     A bool is not an int here.
@@ -272,6 +268,6 @@ def _typed(value: Any, kind: type[_T]) -> _T:
     return value
 
 
-def _optional(value: Any, kind: type[_T]) -> _T | None:
+def _optional[T](value: Any, kind: type[T]) -> T | None:
     """Return ``value``, or raise ``TypeError`` unless it is None or a ``kind``."""
     return None if value is None else _typed(value, kind)

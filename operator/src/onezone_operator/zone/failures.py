@@ -3,8 +3,6 @@
 A header gives the failure's kind: refused, transient, or of unknown outcome.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from urllib.parse import unquote

@@ -3,8 +3,6 @@
 ``address`` is the server to call, and ``session`` is the caller's "user:password".
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol

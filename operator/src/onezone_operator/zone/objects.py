@@ -1,7 +1,5 @@
 """Reads and changes a zone's objects, such as hosts and VMs, through one server as one user."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any

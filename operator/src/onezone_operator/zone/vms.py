@@ -4,8 +4,6 @@ A ``Search`` collects in ``found`` the IDs of one user's VMs that have one of th
 ``last_id`` is the highest VM ID that it has seen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

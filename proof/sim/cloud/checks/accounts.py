@@ -1,7 +1,5 @@
 """What the tables must say after each entry: every total is counted again from the VMs."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from xml.etree import ElementTree as ET

@@ -1,7 +1,5 @@
 """A listed backup is on the storage host's disk, and its chain gives what the guest had written."""
 
-from __future__ import annotations
-
 from xml.etree import ElementTree as ET
 
 from proof.sim.cloud import volumes

@@ -1,7 +1,5 @@
 """A domain has the size, bandwidth limits and context of its VM's template."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from proof.sim.cloud.domain import Domain, attribute

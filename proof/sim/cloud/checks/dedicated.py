@@ -1,7 +1,5 @@
 """A domain uses only the CPUs and PCI devices that are booked for it."""
 
-from __future__ import annotations
-
 import json
 from xml.etree import ElementTree as ET
 

@@ -1,7 +1,5 @@
 """A domain has the disks and NICs of its VM's template."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from proof.sim.cloud.domain import attribute

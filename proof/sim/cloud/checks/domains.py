@@ -1,7 +1,5 @@
 """Where guests run."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.declarations import BOOT_FAILURES
 from proof.sim.cloud.evidence import Evidence, Findings
 

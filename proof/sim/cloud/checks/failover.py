@@ -1,7 +1,5 @@
 """A guest with a policy runs again, and a healed host leaves its fence."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.evidence import Evidence, Findings
 
 

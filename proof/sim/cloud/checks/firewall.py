@@ -1,7 +1,5 @@
 """No guest runs without its firewall rules, and in the end it has the current ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from proof.sim.cloud.domain import target_of

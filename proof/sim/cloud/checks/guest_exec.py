@@ -1,7 +1,5 @@
 """A command runs at most once, and only a failure of its host or guest loses its result."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.tables import Vm
 

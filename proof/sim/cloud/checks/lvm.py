@@ -3,8 +3,6 @@
 ``storage`` checks that each disk has its volume, and the content.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

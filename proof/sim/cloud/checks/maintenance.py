@@ -1,7 +1,5 @@
 """A maintenance ends or says why not, does what was last asked, and moves no VM twice."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.tables import number
 

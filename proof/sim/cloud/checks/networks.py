@@ -1,7 +1,5 @@
 """A guest is on its network's VXLAN and on no other, with that network's bandwidth limit."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.domain import attribute
 from proof.sim.cloud.evidence import Evidence, Findings
 

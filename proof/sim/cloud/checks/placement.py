@@ -1,7 +1,5 @@
 """VM groups know where their VMs are, and every plan comes to an end."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.evidence import Evidence, Findings
 
 _REQUESTED, _APPLYING = -1, 1

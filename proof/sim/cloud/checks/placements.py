@@ -1,7 +1,5 @@
 """A VM's state, operation, orders and placements agree."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.evidence import Evidence, Findings
 
 _STABLE = ("RUNNING", "UNKNOWN", "POWEROFF", "SUSPENDED")

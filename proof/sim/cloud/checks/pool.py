@@ -1,7 +1,5 @@
 """Each RBD image has its VM or image. ``storage`` checks the other direction, and the content."""
 
-from __future__ import annotations
-
 from proof.sim.cloud import ceph
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.storage import STORAGE_HOST

@@ -1,7 +1,5 @@
 """A scheduled action that is due runs, or says why it cannot."""
 
-from __future__ import annotations
-
 from proof.sim.clock import WALL_START
 from proof.sim.cloud.evidence import Evidence, Findings
 

@@ -1,7 +1,5 @@
 """Sizes and snapshots in the tables are those of the synced files."""
 
-from __future__ import annotations
-
 from xml.etree import ElementTree as ET
 
 from proof.sim.cloud import ceph, lvm, volumes

@@ -1,7 +1,5 @@
 """A guest keeps one TPM for life, and its emulator runs only where the VM is."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.evidence import Evidence, Findings
 
 

@@ -1,7 +1,5 @@
 """Staging files end with their upload, and a guest's kernel is on its host."""
 
-from __future__ import annotations
-
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.hypervisor import DATASTORES
 from proof.sim.cloud.storage import STORAGE_HOST

@@ -1,7 +1,5 @@
 """Checkpoints and copies of disks on a simulated host. A checkpoint is a position in the writes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 

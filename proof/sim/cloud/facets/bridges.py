@@ -1,7 +1,5 @@
 """Bridges and uplinks on a simulated host. Its taps are those in the XML of its domains."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Ceph's programs on a simulated host. A dead client is forgotten at once."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from posixpath import split

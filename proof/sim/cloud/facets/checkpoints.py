@@ -1,7 +1,5 @@
 """Saving and restoring a guest's memory on a simulated host."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from oned.agent.errors import Failed

@@ -1,7 +1,5 @@
 """Encryption on a simulated host. Its nonces come from the run's seed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from cryptography.exceptions import InvalidTag
@@ -23,7 +21,7 @@ class _Ciphers:
     def decrypt(self, key: bytes, encrypted: bytes) -> bytes | None:
         try:
             return AESGCM(key).decrypt(encrypted[:NONCE_BYTES], encrypted[NONCE_BYTES:], None)
-        except (InvalidTag, ValueError):
+        except InvalidTag, ValueError:
             return None
 
 

@@ -1,7 +1,5 @@
 """Whether a simulated host can run a domain."""
 
-from __future__ import annotations
-
 from oned.agent.facets.compatibility import Compatibility
 from oned.agent.protocol.migration import Candidate
 from proof.sim.cloud.system import SimSystem

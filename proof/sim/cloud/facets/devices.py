@@ -1,7 +1,5 @@
 """Hotplug on a simulated host."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from xml.etree import ElementTree as ET
 

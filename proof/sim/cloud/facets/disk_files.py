@@ -1,7 +1,5 @@
 """qemu-img on a simulated host. A thin clone has all its data, and only claims a backing file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 

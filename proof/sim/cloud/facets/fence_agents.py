@@ -1,7 +1,5 @@
 """A fence agent on a simulated host. Its option ``plug`` names the host to power off."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from oned.agent.facets.fence_agents import FenceAgents

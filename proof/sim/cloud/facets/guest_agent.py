@@ -1,7 +1,5 @@
 """A simulated QEMU guest agent. Like the real one, it gives a command's result only once."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """LVM's and the device mapper's programs on a simulated host."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import replace
 from functools import partial

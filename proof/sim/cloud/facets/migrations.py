@@ -1,7 +1,5 @@
 """Live migration and disk mirrors on a simulated host."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """The packet filter of a simulated host. It carries no packets, and a power failure empties it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from copy import deepcopy
 from dataclasses import dataclass

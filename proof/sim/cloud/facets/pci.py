@@ -1,7 +1,5 @@
 """A simulated host has the PCI devices of a dummy host."""
 
-from __future__ import annotations
-
 from oned.agent.facets.pci import ListDevices
 from oned.agent.protocol.inventory import Device
 from oned.controller.drivers.dummy import INVENTORY

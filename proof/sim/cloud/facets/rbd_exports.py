@@ -1,7 +1,5 @@
 """Ceph's own exports on a simulated host, where they are like any other backup."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oned.agent.storage.ceph.facet import Converter

@@ -1,7 +1,5 @@
 """A backup datastore on a simulated host, laid out as rsync's."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

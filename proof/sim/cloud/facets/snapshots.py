@@ -1,7 +1,5 @@
 """Live resizing, freezes and system snapshots of a simulated guest."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """The filters of Open vSwitch on a simulated host. Flows and ports change in two steps."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from copy import deepcopy
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """swtpm on a simulated host."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from posixpath import basename
 

@@ -1,7 +1,5 @@
 """Sizes and concatenation of files on a simulated host."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

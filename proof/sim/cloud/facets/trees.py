@@ -1,7 +1,5 @@
 """Directory trees on simulated hosts."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from posixpath import dirname
 

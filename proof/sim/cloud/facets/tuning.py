@@ -1,7 +1,5 @@
 """Resizing and limiting a domain on a simulated host."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from xml.etree import ElementTree as ET

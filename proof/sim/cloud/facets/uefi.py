@@ -1,7 +1,5 @@
 """Simulated guests have no firmware."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oned.agent.facets.uefi import Stray, Uefi

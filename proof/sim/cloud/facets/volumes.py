@@ -1,7 +1,5 @@
 """Overlays, links and image locks on a simulated host."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from oned.agent.facets.volumes import Volumes

@@ -1,7 +1,5 @@
 """Lists and reclaims the differences through the API, as ``onezone reclaim`` does."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 VMs and images are known by their names, because two histories can use the same ID.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from itertools import count

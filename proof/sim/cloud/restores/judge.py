@@ -1,11 +1,8 @@
 """The rules that hold at every moment, although a restore has made the tables wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import combinations
-
-from typing_extensions import override
+from typing import override
 
 from oned.agent.protocol import Order, Result, Token
 from proof.sim.cloud import ceph, lvm

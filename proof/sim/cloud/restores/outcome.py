@@ -1,7 +1,5 @@
 """The rules for a zone at rest, whose differences have been reclaimed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from oned import fsck

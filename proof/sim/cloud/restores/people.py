@@ -1,7 +1,5 @@
 """Users who believe the tables, before and after a restore."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

@@ -1,7 +1,5 @@
 """One seed: users work, the zone is restored once or twice, and they continue to work."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,12 +1,9 @@
 """A cloud whose servers can be replaced by a restored zone."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-
-from typing_extensions import override
+from typing import override
 
 from oned.model.tables.entry import Change
 from oned.raft.types import Member

@@ -6,7 +6,7 @@ from itertools import pairwise
 
 import pytest
 
-from oned.agent import patience
+from oned.agent import timeout_factors
 from oned.agent.agent import Agent
 from oned.agent.errors import Failed
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR
@@ -140,7 +140,7 @@ def test_a_hanging_mount_delays_only_its_datastore(bench):
 
 @pytest.mark.parametrize(("factor", "is_reported"), [(1, True), (30, False)])
 def test_a_slow_mount_is_reported_only_after_its_timeout(bench, monkeypatch, factor, is_reported):
-    monkeypatch.setitem(patience.FACTORS, "mounts", factor)
+    monkeypatch.setitem(timeout_factors.FACTORS, "mounts", factor)
     mount = bench.host.health.hanging_mount = f"{DATASTORES}/100"
     bench.host.files.put(f"{mount}/image", DiskImage())
     bench.reports.clear()

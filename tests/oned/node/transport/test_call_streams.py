@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.node.transport import codec
 from oned.node.transport.call_streams import (
     CALLS_MAX,

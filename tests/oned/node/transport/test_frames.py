@@ -1,7 +1,5 @@
 """Frames between peers: what was said is what is heard, and noise is refused."""
 
-from __future__ import annotations
-
 import contextlib
 
 import msgspec
@@ -9,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.node.transport import codec
 from oned.node.transport.codec import Adopt, Hello
 from oned.raft.messages import (

@@ -1,7 +1,5 @@
 """What a connection does when it is closed, and when its peer is slow."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Real connections between two peers. The simulator opens its own, so it cannot check these."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """The rule that tells a dead machine from a busy process, on what a kernel would report."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import replace
@@ -97,7 +95,7 @@ def test_a_full_window_on_one_connection_does_not_hide_a_dead_machine():
     assert gone_after(both(dead(), lambda now, _: [replace(LAN, silence=now)])) < 0.4
 
 
-def test_timers_that_run_ahead_of_the_kernel_do_not_shorten_the_patience():
+def test_timers_that_run_ahead_of_the_kernel_do_not_shorten_the_max_wait():
     suspicion, state = None, replace(LAN, silence=0.25, is_owed=True)
     for _ in range(10 * KNOCKS):
         verdict = judge(DEFAULTS, [state], suspicion)

@@ -1,7 +1,5 @@
 """A frozen or disconnected peer closes no connection: its snapshot stream must time out."""
 
-from __future__ import annotations
-
 import asyncio
 
 import aiohttp

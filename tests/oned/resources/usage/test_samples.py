@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from oned.agent.linux import meter
+from oned.base.errors import StorageError
 from oned.config import parse_config
-from oned.errors import StorageError
 from oned.model.samples import HOST, HostSample
 from oned.resources.hosts.model import Host
 from oned.resources.usage import sampling

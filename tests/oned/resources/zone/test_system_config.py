@@ -8,8 +8,8 @@ from lxml import etree
 from pyone import bindings
 from pyone.bindings import supbind
 
+from oned.base.errors import ConfigError
 from oned.config import parse_config
-from oned.errors import ConfigError
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 
 VALUES = ("", "AUTO", "true", "4.0", "0.5", "1e3", "-1", "'7'", "1G", "mySQL")

@@ -1,7 +1,5 @@
 """A zone whose first server runs, and machines that can join it."""
 
-from __future__ import annotations
-
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path

@@ -6,8 +6,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from oned.base.errors import JoinError
 from oned.config import Config, Environment
-from oned.errors import JoinError
 from oned.fitness.clocks import Memory
 from oned.net import pki
 from oned.net.pki import issuing

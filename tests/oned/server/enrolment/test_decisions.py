@@ -5,8 +5,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from oned.base.errors import JoinError
 from oned.config import AUTO, SOLO, Config, default_text, for_member, load_environment, parse_config
-from oned.errors import JoinError
 from oned.net import pki
 from oned.server.enrolment import first_server
 from oned.server.enrolment.first_server import Database, Found, Step, decide

@@ -1,7 +1,5 @@
 """Real programs: a first server, its CA, and machines that join or should not."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -9,9 +9,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from aiohttp import web
 
+from oned.base.errors import JoinError, PeerError
 from oned.cli.server import rotating
 from oned.config import Config, Environment
-from oned.errors import JoinError, PeerError
 from oned.net import pki, tls
 from oned.net.pki import issuing
 from oned.net.pki.files import load_key

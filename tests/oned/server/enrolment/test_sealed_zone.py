@@ -1,7 +1,5 @@
 """Real programs: a zone seals its backups, loses all servers, and returns from a file and a key."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import urllib.request

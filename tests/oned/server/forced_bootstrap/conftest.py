@@ -1,7 +1,5 @@
 """State directories with real databases, and ``prepare`` killed at any of its durable steps."""
 
-from __future__ import annotations
-
 import os
 import sys
 import traceback

@@ -1,7 +1,5 @@
 """A rebuild is carried out once and whole, however often it is cut off."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from dataclasses import replace
@@ -9,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from oned.base.errors import ConfigError, OnedError, StorageError
 from oned.config.archive import StandbySettings
-from oned.errors import ConfigError, OnedError, StorageError
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User, stored_password
 from oned.model.zones import LOCAL_ZONE, Zone

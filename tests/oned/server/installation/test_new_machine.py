@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from oned.base.errors import JoinError
 from oned.cli.server import main
 from oned.config import default_text, parse_config, profile
-from oned.errors import JoinError
 from oned.server.installation import checks, network, settings
 
 PATH = Path("/etc/one/oned.conf")

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from oned.api.server import ApiServer
-from oned.clock_and_rng import SYSTEM
+from oned.base.clock_and_rng import SYSTEM
 from oned.config import Environment, parse_config
 from oned.net import pki, tls
 from oned.server.probes.keys import Keys

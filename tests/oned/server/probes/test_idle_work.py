@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from oned.background import Supervisor, until_tick
+from oned.base.background import Supervisor, until_tick
 from oned.server.probes import machine
 from oned.server.probes.files import Background
 

@@ -1,7 +1,5 @@
 """Which endpoints a server changes to another protocol."""
 
-from __future__ import annotations
-
 import pytest
 
 from oned.config import Config

@@ -4,8 +4,6 @@ A commit has an entry for each declared object. Objects have different names acr
 any text in a spec that equals such a name is a reference.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 It uses none of the operator's code.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """One seed: applies commits as a GitOps tool does, kills the operator, and restores the zone."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,7 +1,5 @@
 """One shipped server with dummy hosts in the simulator, so that a seed decides everything."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import xmlrpc.client

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
-from oned.agent import patience
+from oned.agent import timeout_factors
 from oned.agent.errors import NotMounted, Stalled
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Space
@@ -77,7 +77,7 @@ class Mounts:
                 ended.exception()  # Its callers may have given up.
 
         if key not in self._reads:
-            seconds *= patience.FACTORS["mounts"]
+            seconds *= timeout_factors.FACTORS["mounts"]
             self._reads[key] = asyncio.ensure_future(function(directory)), now + seconds
             self._reads[key][0].add_done_callback(forget)
         task, deadline = self._reads[key]

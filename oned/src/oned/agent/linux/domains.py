@@ -18,7 +18,7 @@ from contextlib import suppress
 from glob import glob
 from typing import NamedTuple
 
-from oned.agent import patience
+from oned.agent import timeout_factors
 from oned.agent.errors import Failed, Stalled, Unavailable
 from oned.agent.execution.mounts import Mounts
 from oned.agent.formats import mount_table
@@ -46,7 +46,7 @@ class Domains:
         if not (await self._hanging() or self._blocked):
             listing = asyncio.ensure_future(libvirt.domains(is_patient=True))
             listing.add_done_callback(self._forget)
-            await asyncio.wait([listing], timeout=LIST_SECONDS * patience.FACTORS["libvirt"])
+            await asyncio.wait([listing], timeout=LIST_SECONDS * timeout_factors.FACTORS["libvirt"])
             if listing.done():
                 return listing.result()
             self._blocked.add(listing)

@@ -18,7 +18,7 @@ from functools import cache
 from glob import glob
 from pathlib import Path
 
-from oned.agent import patience
+from oned.agent import timeout_factors
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution.mounts import SHARED_MARKER
 from oned.agent.facets.health import Account, Directory, Health, Libvirt, Setup
@@ -150,7 +150,7 @@ class _Health:
     async def require_login(self, host: str) -> None:
         """Check that this host can log in to another by SSH. For this host itself, do nothing."""
         if await remote.is_remote(host):
-            await remote.run(host, "true", seconds=_SECONDS * patience.longest())
+            await remote.run(host, "true", seconds=_SECONDS * timeout_factors.longest())
 
     async def require_fence_agent(self, agent: str) -> None:
         fence_agents.find(agent)
@@ -167,7 +167,7 @@ class _Health:
         _close(self._listeners)
         self._listeners = [listener for ports in candidates if (listener := _listen(ports))]
         asyncio.get_running_loop().call_later(
-            LISTEN_SECONDS * patience.longest(), _close, self._listeners
+            LISTEN_SECONDS * timeout_factors.longest(), _close, self._listeners
         )
         return [it.getsockname()[1] for it in self._listeners]
 

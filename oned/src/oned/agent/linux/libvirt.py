@@ -8,7 +8,7 @@ from glob import glob
 from typing import Any
 from xml.etree import ElementTree as ET
 
-from oned.agent import patience
+from oned.agent import timeout_factors
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import programs
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR, Lock, Signal
@@ -172,7 +172,7 @@ async def change(*arguments: str, **options: Any) -> str:
 
 async def virsh(*arguments: str, seconds: float | None = None, **options: Any) -> str:
     """Run virsh, and return its output. The timeout ``seconds`` scales with TIMEOUTS/LIBVIRT."""
-    options["seconds"] = seconds and round(seconds * patience.FACTORS["libvirt"])
+    options["seconds"] = seconds and round(seconds * timeout_factors.FACTORS["libvirt"])
     connection = ("--connect=qemu:///system", "--keepalive-interval=0")
     return await programs.run("virsh", "--quiet", *connection, *arguments, **options)
 

@@ -13,7 +13,7 @@ from typing import Any
 from urllib.parse import quote
 from xml.etree import ElementTree as ET
 
-from oned.agent import patience
+from oned.agent import timeout_factors
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
 from oned.agent.findings import setup
@@ -328,7 +328,7 @@ def relocated(xml: str, directories: Mapping[str, str], port: int) -> str:
 
 def _peer_seconds() -> float:
     """Return the timeout for an answer from libvirt on the target host."""
-    return _ANSWER_SECONDS * patience.FACTORS["libvirt"]
+    return _ANSWER_SECONDS * timeout_factors.FACTORS["libvirt"]
 
 
 async def _ask(*arguments: str) -> str:

@@ -14,9 +14,9 @@ from oned.agent.facets.migrations import IN_TRANSIT, MIGRATIONS, Peer, Transfer
 from oned.agent.guests import machines
 from oned.agent.migration import convergence
 from oned.agent.migration.handover import Handover
-from oned.agent.patience import FACTORS
 from oned.agent.protocol.migration import Send
 from oned.agent.system import Lock
+from oned.agent.timeout_factors import FACTORS
 
 
 class DomainMove:

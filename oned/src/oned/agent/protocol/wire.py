@@ -3,7 +3,7 @@
 A request has an ``id``, the name of its ``call`` and that call's arguments. Each reply has the
 ``id`` of its request, so that many calls can be open at once.
 
-    accept   token, patience                            a result; the first call
+    accept   token, timeout_factors                            a result; the first call
     run      order                                      any progress, then a result
     ask      query                                      a result
     reports  hypervisor, datastores, interval_seconds   reports without end
@@ -41,7 +41,7 @@ def pieces(text: str) -> list[str]:
     return [text[at : at + TEXT_MAX] for at in range(0, len(text), TEXT_MAX)]
 
 
-class Patience(TypedDict):
+class TimeoutFactors(TypedDict):
     """The factors by which the agent scales its timeouts for libvirt and for mounts."""
 
     libvirt: float

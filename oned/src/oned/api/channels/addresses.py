@@ -1,7 +1,5 @@
 """``GET /addresses?host=NAME``: tells a client without DNS where a server of the zone is."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from oned.api.channels.http_access import Refusal, authenticate, session_of

@@ -3,12 +3,10 @@
 The answer proves nothing by itself. ``onezone connect`` checks it against a fingerprint.
 """
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from oned.api.channels.http_access import Refusal
-from oned.constants import AUTHORITIES_PATH
+from oned.base.constants import AUTHORITIES_PATH
 from oned.net.tls import Certificates
 
 PATH = AUTHORITIES_PATH

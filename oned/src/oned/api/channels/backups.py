@@ -8,8 +8,6 @@ own key. A client may ask for the plain database instead, as ``onedb fsck`` does
 then.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import signal
@@ -25,7 +23,7 @@ from aiohttp import web
 from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.freshness import Tables
 from oned.api.services import Services
-from oned.errors import StorageError, describe
+from oned.base.errors import StorageError, describe
 from oned.model.audit import describing
 from oned.model.calls.failures import Code
 from oned.storage.export import Export, run

@@ -5,19 +5,15 @@ exceeded, the address that uses the most loses a subscriber. A *budget member* i
 connection.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Callable
-from typing import Protocol, TypeVar
-
-T = TypeVar("T")
+from typing import Protocol
 
 _SET_BYTES_EACH = 256
 
 
-def without(items: set[T], item: T) -> set[T]:
+def without[T](items: set[T], item: T) -> set[T]:
     """Remove ``item`` from ``items`` in place, and return the set to use from now on.
 
     A set keeps the memory of its largest size, so a compact copy is returned once it is sparse.

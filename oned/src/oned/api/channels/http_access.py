@@ -3,8 +3,6 @@
 Raising ``Refusal`` answers a request with an HTTP error.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 
@@ -13,7 +11,7 @@ from aiohttp import web
 from oned.api.freshness import REMOVED
 from oned.api.logins.login_queue import TooManyGuesses
 from oned.api.services import Services
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.calls.failures import Code, Failure
 from oned.model.calls.replies import failure_headers, kind_by_status

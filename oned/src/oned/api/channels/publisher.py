@@ -5,8 +5,6 @@ They share a budget of connections and memory, and some are *evicted* (disconnec
 exceeded.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from base64 import b64encode
@@ -17,7 +15,7 @@ import structlog
 from oned.api.channels import zmtp
 from oned.api.channels.event_budget import Budget, without
 from oned.api.logins.guesses import network_of
-from oned.background import Supervisor, until_tick
+from oned.base.background import Supervisor, until_tick
 from oned.config.publisher import Options
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hooks import call_events, state_events

@@ -7,8 +7,6 @@ The copying functions wrap each send in ``charged``, which counts its CPU time a
 fair share.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Awaitable, Callable, Coroutine
@@ -20,12 +18,12 @@ from urllib.parse import quote
 import structlog
 from aiohttp import WSCloseCode, WSMsgType, web
 
-from oned import background
 from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.freshness import Tables
 from oned.api.services import Services
-from oned.constants import TUNNEL_ERROR_HEADER
-from oned.errors import StorageError
+from oned.base import background
+from oned.base.constants import TUNNEL_ERROR_HEADER
+from oned.base.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.audit import describing
 from oned.model.calls import failures

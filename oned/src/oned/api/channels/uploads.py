@@ -4,8 +4,6 @@
 server keeps no state and needs no leader, so a client can continue through any other server.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 
@@ -15,7 +13,7 @@ from oned.agent.streams.upload import FULL, GAP, NOT_OPEN, Part
 from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.freshness import Tables
 from oned.api.services import Services
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model import activation
 from oned.model.audit import describing
 from oned.model.calls import failures
@@ -121,7 +119,7 @@ class Uploads:
             raise Refusal(status, text) from None
         except ValueError:
             raise Refusal(502, f"{target.host} gave an invalid answer") from None
-        except (OSError, web.RequestPayloadError):
+        except OSError, web.RequestPayloadError:
             raise Refusal(408, "The client or the storage host stopped during the upload") from None
 
 

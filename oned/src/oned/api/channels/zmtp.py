@@ -9,8 +9,6 @@ All subscribers share a memory budget for subscriptions and queued messages. Exc
 (disconnects) a subscriber of the address that uses the most.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -136,7 +134,7 @@ class Subscriber:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._send_all(_command(b"PING", ttl) if knows_ping else b""))
                 tasks.create_task(self._receive_all())
-        except* (OSError, EOFError, ProtocolError):
+        except* OSError, EOFError, ProtocolError:
             pass
         finally:
             self.close()

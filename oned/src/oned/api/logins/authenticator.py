@@ -15,8 +15,6 @@ Secrets are compared in constant time, and never stored: the caches use a keyed 
 validated again.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 from collections import OrderedDict
@@ -40,8 +38,8 @@ from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account
 from oned.api.logins.login_queue import Attempt
 from oned.api.logins.password_checks import Origin, PasswordChecks
 from oned.api.logins.tickets import PREFIX, Tickets
-from oned.clock_and_rng import Sources
-from oned.errors import StorageError
+from oned.base.clock_and_rng import Sources
+from oned.base.errors import StorageError
 from oned.fitness.clocks import JUMP_SECONDS
 from oned.model.access.callers import ONEADMIN, Caller
 from oned.model.accounts import second_factors, users

@@ -1,14 +1,12 @@
 """The tokens with which OpenNebula's services act for a user: the driver ``server_cipher``."""
 
-from __future__ import annotations
-
 import base64
 import hmac
 
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.padding import PKCS7
 
-from oned.clock_offsets import ClockOffsets
+from oned.base.clock_offsets import ClockOffsets
 
 SET_BACK_LIFE_SECONDS = 4200
 """The longest life of a token that is dated by a clock that was set back: an hour, and a margin."""

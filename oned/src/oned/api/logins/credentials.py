@@ -4,8 +4,6 @@ A stored secret that this server cannot decrypt never works as a credential, sin
 copy of the database could send it.
 """
 
-from __future__ import annotations
-
 import hmac
 import math
 import re
@@ -14,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from oned.api.logins.cipher_tokens import open_cipher_token, seconds_left
-from oned.clock_offsets import ClockOffsets
+from oned.base.clock_offsets import ClockOffsets
 from oned.model.access.callers import Caller
 from oned.model.accounts import denials, passwords, preferences, second_factors, users
 from oned.model.accounts.denials import DENIALS, Denial

@@ -1,17 +1,12 @@
 """Counts wrong secrets, and says how long the next attempt must wait."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from contextlib import suppress
 from functools import lru_cache
 from ipaddress import IPv6Network
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from oned.agent.backoff import Backoff
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 FREE = 10
 """Failures after which each attempt waits for a pause that doubles every time."""
@@ -36,7 +31,7 @@ def network_of(address: str) -> str:
     return address
 
 
-def remember(table: OrderedDict[K, V], key: K, value: V, size: int) -> None:
+def remember[K, V](table: OrderedDict[K, V], key: K, value: V, size: int) -> None:
     """Store ``value`` as the most recent entry, and evict the oldest one beyond ``size``."""
     table[key] = value
     table.move_to_end(key)

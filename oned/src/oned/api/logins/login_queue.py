@@ -15,8 +15,6 @@ Only a new secret is a guess. One that has worked from the address needs no turn
 failed from there is paused on its own, so a forgotten job delays nobody.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from bisect import insort
@@ -46,7 +44,7 @@ WAIT_SECONDS = 1.0
 WAIT_MAX_SECONDS = 5.0
 """The longest wait for an address's turn. It refuses nobody, since many people may share it."""
 
-PATIENCE_SECONDS = 2 * PAUSE_MAX_SECONDS + 2
+MAX_WAIT_SECONDS = 2 * PAUSE_MAX_SECONDS + 2
 """The longest wait in the queue: two turns, and less than the console's and commands' timeouts."""
 
 PLACE_SECONDS = 120.0
@@ -164,11 +162,11 @@ class LoginQueue:
         self._exempt: OrderedDict[bytes, None] = OrderedDict()
         self._places: OrderedDict[bytes, tuple[float, float]] = OrderedDict()
 
-    async def enter(self, attempt: Attempt, patience: float = PATIENCE_SECONDS) -> None:
+    async def enter(self, attempt: Attempt, max_wait: float = MAX_WAIT_SECONDS) -> None:
         """Wait until the attempt's secret may be checked.
 
         Raises:
-            TooManyGuesses: its turn has not come within ``patience`` seconds, the queue is full, or
+            TooManyGuesses: its turn has not come within ``max_wait`` seconds, the queue is full, or
                 this very secret has failed too often.
         """
         now = _now()
@@ -179,7 +177,7 @@ class LoginQueue:
         if not (attempt.is_repeat or session in self._exempt or session in self._checking):
             first_sent, last_sent = self._places.get(session, (now, now))
             first_sent = first_sent if now - last_sent < PLACE_SECONDS else now
-            await self._wait(_Waiter(attempt, first_sent, now, now + patience))
+            await self._wait(_Waiter(attempt, first_sent, now, now + max_wait))
         self._checking[session] += 1
 
     def is_doubtful(self, attempt: Attempt) -> bool:

@@ -6,8 +6,6 @@ password is known, every other secret is known to be wrong without a hash.
 ``key`` is a keyed hash of the session, ``user:password``. No result holds a password.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import math

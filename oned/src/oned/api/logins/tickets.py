@@ -15,8 +15,6 @@ A ticket's holder is its user, with the login token used and the *proof*: which 
 has passed.
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 import re
@@ -25,7 +23,7 @@ from collections.abc import Callable
 from enum import StrEnum
 from typing import NamedTuple
 
-from oned.clock_and_rng import Sources
+from oned.base.clock_and_rng import Sources
 from oned.fitness.clocks import is_future
 from oned.model.accounts import denials, passwords, second_factors, users
 from oned.model.accounts.users import LoginToken, User

@@ -4,8 +4,6 @@ A ``Fault`` is an XML-RPC protocol error, and a ``Failure`` is an error in OpenN
 array.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
@@ -15,7 +13,7 @@ import structlog
 from oned.api.services import Services
 from oned.api.steps.request import Request, Response, SystemRequest
 from oned.api.xmlrpc import write_failure, write_fault
-from oned.errors import ProposalError, StorageError, TemplateError
+from oned.base.errors import ProposalError, StorageError, TemplateError
 from oned.model.access.callers import Caller
 from oned.model.calls import subjects
 from oned.model.calls.failures import (

@@ -7,17 +7,15 @@ have to catch up: wait until it has applied the leader's committed writes. The r
 *freshness*, a ``Tables`` value, tells the next step whether the database is known to be current.
 """
 
-from __future__ import annotations
-
 import structlog
 
 from oned.api.forwarding import TIMEOUT_SECONDS
 from oned.api.freshness import REMOVED, Tables
 from oned.api.logins.authenticator import NoUsers
-from oned.api.logins.login_queue import PATIENCE_SECONDS, TooManyGuesses
+from oned.api.logins.login_queue import MAX_WAIT_SECONDS, TooManyGuesses
 from oned.api.services import Services
 from oned.api.steps.request import Request
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.calls import failures
@@ -33,7 +31,7 @@ CALLS_EACH = 1024
 The limit on connections does not bound them, since a write continues when its client disconnects.
 """
 
-_FORWARDED_PATIENCE_SECONDS = TIMEOUT_SECONDS - 3
+_FORWARDED_MAX_WAIT_SECONDS = TIMEOUT_SECONDS - 3
 """A forwarded call leaves the login queue while its follower still waits for the answer."""
 
 _log = structlog.get_logger()
@@ -128,7 +126,7 @@ class Authentication:
             caller = await self._services.authenticate(
                 session,
                 envelope.work.address,
-                patience=_FORWARDED_PATIENCE_SECONDS if envelope.hops else PATIENCE_SECONDS,
+                max_wait=_FORWARDED_MAX_WAIT_SECONDS if envelope.hops else MAX_WAIT_SECONDS,
                 is_vouched=envelope.is_vouched,
             )
         except (NoUsers, TooManyGuesses) as error:

@@ -4,8 +4,6 @@ A method's handler is the function that implements it, which ``oned.transactions
 once. A *call event* describes a call to hooks and ZeroMQ subscribers.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Step 1 of an XML-RPC call: parses the request body, and looks up its method."""
 
-from __future__ import annotations
-
 import re
 
 from oned.api import xmlrpc

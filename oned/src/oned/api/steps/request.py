@@ -1,9 +1,5 @@
 """The values that pass between the steps of a call."""
 
-from __future__ import annotations
-
-from typing import TypeAlias
-
 from msgspec import Struct
 
 from oned.api.long_answers import Streamed
@@ -72,4 +68,4 @@ class SystemRequest(Struct, frozen=True):
     envelope: Envelope
 
 
-Response: TypeAlias = bytes | Streamed
+type Response = bytes | Streamed

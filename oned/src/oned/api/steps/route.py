@@ -1,7 +1,5 @@
 """Step 3 of an XML-RPC call: decides whether it runs here, or is forwarded to the leader."""
 
-from __future__ import annotations
-
 import math
 from contextlib import nullcontext, suppress
 
@@ -10,8 +8,8 @@ from oned.api.freshness import LEADERLESS_SECONDS, Tables
 from oned.api.leader import Leader
 from oned.api.services import Services
 from oned.api.steps.request import Request
-from oned.errors import NotLeader
-from oned.fitness import outlook
+from oned.base.errors import NotLeader
+from oned.fitness import problem_list
 from oned.fitness.impairments import DATABASE
 from oned.fitness.overview import Overview
 from oned.model.access.callers import Caller
@@ -69,7 +67,7 @@ class Routing:
             is_plain_read = not (request.method.writes or request.envelope.linearizable)
             if is_plain_read and self._now() < self._troubled_until:
                 return None
-            if cause and not outlook.leader_of(zone):
+            if cause and not problem_list.leader_of(zone):
                 raise transient(f"{failures.NO_LEADER}: {cause}") from None
             raise
 

@@ -1,7 +1,5 @@
 """XML-RPC's own methods: introspection and ``system.multicall``."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import closing
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The options that describe an address range."""
 
-from __future__ import annotations
-
 from oned.cli.declare.parameters import Flag, Given, Option, TemplateFile, attributes, template_text
 
 

@@ -1,7 +1,5 @@
 """Columns, sections and commands of every resource that has an owner."""
 
-from __future__ import annotations
-
 from oned.cli.declare.parameters import Argument, Choice, Flag, permission_bits
 from oned.cli.declare.program import Column, Command, Section, identity, name
 from oned.cli.declare.values import Value, text, word

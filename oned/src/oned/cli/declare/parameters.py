@@ -1,19 +1,17 @@
 """Declares how command-line arguments, options and flags map to an API method's parameters."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Mapping
 from enum import Enum
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
-Scalar: TypeAlias = str | int | bool
+type Scalar = str | int | bool
 
-Given: TypeAlias = Mapping[str, Any]
+type Given = Mapping[str, Any]
 """Values of the options and arguments that were typed, by ``--long`` form or name."""
 
-Convert: TypeAlias = Callable[[str], Scalar | tuple[Scalar, ...]]
+type Convert = Callable[[str], Scalar | tuple[Scalar, ...]]
 """Converts a word into one or several parameters. Its ``ValueError`` says what is expected."""
 
 
@@ -70,7 +68,7 @@ class Flag(NamedTuple):
     default: Scalar = False
 
 
-Typed: TypeAlias = Argument | Option | Flag
+Typed = Argument | Option | Flag
 
 
 class Choice(NamedTuple):
@@ -100,7 +98,7 @@ class Placeholder(Enum):
     ID = "id"
 
 
-Parameter: TypeAlias = Typed | Choice | Composed | TemplateFile | Placeholder | Scalar
+type Parameter = Typed | Choice | Composed | TemplateFile | Placeholder | Scalar
 
 NAME = Option("", "--name", "name", "Its name")
 """The one option of a ``TemplateFile`` that can be combined with a file."""

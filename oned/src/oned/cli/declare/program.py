@@ -1,7 +1,5 @@
 """Declares a resource's command-line program: its columns, sections and commands."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple

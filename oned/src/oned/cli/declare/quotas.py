@@ -1,10 +1,8 @@
 """Columns, sections and commands for the quotas of users and groups."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from oned.cli.declare.program import Column, Edit, On, Section
 from oned.cli.declare.values import Value, in_units, text
@@ -16,7 +14,7 @@ _ONEADMIN = "0"
 _DEFAULT = "-1"
 _UNLIMITED = "-2"
 
-_Show: TypeAlias = Callable[[str], str]
+type _Show = Callable[[str], str]
 
 _HELP = """\
 Limits, for example:

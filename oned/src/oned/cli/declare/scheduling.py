@@ -1,7 +1,5 @@
 """The options that schedule a command instead of running it now."""
 
-from __future__ import annotations
-
 import re
 import sys
 import time

@@ -1,7 +1,5 @@
 """The table of a security group's rules."""
 
-from __future__ import annotations
-
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import text
 

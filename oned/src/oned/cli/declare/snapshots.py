@@ -1,7 +1,5 @@
 """The parts of ``onevm`` and ``oneimage`` that show and name disk snapshots."""
 
-from __future__ import annotations
-
 from oned.cli.declare.parameters import Argument, integer
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import local_time, size, text

@@ -4,17 +4,15 @@ Most functions here return a *formatter* (``Value``): a function from an XML ele
 Arguments such as ``path``, ``start`` and ``total`` are XML paths relative to that element.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
-Value: TypeAlias = "Callable[[_Element], str]"
+type Value = "Callable[[_Element], str]"
 
 _UNITS = "KMGT"
 _UNIT_STEP = 1024

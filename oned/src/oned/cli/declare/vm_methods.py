@@ -1,7 +1,5 @@
 """The API methods that start operations on VMs. Their commands take ``--wait``."""
 
-from __future__ import annotations
-
 _VM_VERBS = (
     *("action", "deploy", "migrate", "recover", "resize", "updateconf", "backup", "restore"),
     *("attach", "detach", "attachnic", "detachnic", "updatenic", "attachpci", "detachpci"),

@@ -1,7 +1,5 @@
 """Options that describe a VM, for ``onevm create`` and ``onetemplate``."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator, Mapping

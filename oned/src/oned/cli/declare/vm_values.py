@@ -1,7 +1,5 @@
 """Formats values from a VM's XML, for table cells and for the lines of ``show``."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare.values import Value, elapsed, number, numbered, size, text, word

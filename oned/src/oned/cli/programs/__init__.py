@@ -6,8 +6,6 @@ code of their own. The two are kept apart because programs import each other's d
 up names. Begin with ``onesecgroup``, which is only a declaration, and then ``onegroup``.
 """
 
-from __future__ import annotations
-
 import importlib
 import sys
 from pathlib import PurePath

@@ -3,8 +3,6 @@
 In the answer of ``one.cluster.ha``, the SUMMARY element is followed by one element for each host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Declares ``onedatastore``, which manages the storage for images and VM disks."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.agent.protocol import disk_types

@@ -1,7 +1,5 @@
 """Declares ``onemarket``, which manages marketplaces: catalogues of images and VM templates."""
 
-from __future__ import annotations
-
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import TemplateFile
 from oned.cli.declare.program import (

@@ -1,7 +1,5 @@
 """Declares ``onesecgroup``, which manages security groups: firewall rules for VMs."""
 
-from __future__ import annotations
-
 from oned.cli.declare import ownership, security_rules
 from oned.cli.declare.parameters import Argument, Flag, TemplateFile
 from oned.cli.declare.program import (

@@ -3,8 +3,6 @@
 ``tag`` is the XML name of a kind of member, such as HOST.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Declares ``onevmgroup``, which manages VM groups: rules that place VMs together or apart."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare import ownership

@@ -1,7 +1,5 @@
 """Verifies a backup by starting a temporary server on it."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import secrets
@@ -18,11 +16,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from types import FrameType
 
+from oned.base.errors import OnedError
 from oned.cli.client import ApiError, Client, ClientError
 from oned.cli.server.local_server import ADDRESS, choose_ports, read_status
 from oned.cli.toolkit.session import Session
 from oned.config import Config, load_config, load_environment
-from oned.errors import OnedError
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User
 from oned.model.federation import membership
@@ -193,7 +191,7 @@ def _wait(process: subprocess.Popen[bytes], config: Config, log: Path) -> None:
             with urllib.request.urlopen(ready, timeout=1):
                 pass
             socket.create_connection((ADDRESS, config.port), timeout=1).close()
-        except (urllib.error.URLError, OSError):
+        except urllib.error.URLError, OSError:
             time.sleep(_POLL_SECONDS)
         else:
             return

@@ -3,8 +3,6 @@
 A marker beside oned.conf tells a repeated run from one on a machine with somebody else's zone.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import subprocess
@@ -17,15 +15,15 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from oned import textfiles
 from oned.agent.trust import client_context
+from oned.base import textfiles
+from oned.base.constants import CA_PORT, RPC_PORT
+from oned.base.errors import JoinError
 from oned.cli.client import Client, ClientError
 from oned.cli.server import inviting, protecting, units
 from oned.cli.settings import settings as load_settings
 from oned.cli.terminal import echo
 from oned.config import DEFAULT_PATH, default_text, kinds, load_environment, parse_config
-from oned.constants import CA_PORT, RPC_PORT
-from oned.errors import JoinError
 from oned.leader_hooks.addresses import Floating
 from oned.manual import cite
 from oned.net import pki

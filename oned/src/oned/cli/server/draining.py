@@ -1,7 +1,5 @@
 """``oned drain``: waits until the zone can spare this server, and transfers leadership."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ These give a machine the certificates and settings of a zone's server. One serve
 zone's CA, in the directory ``authority``, and issues the certificates of the others.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
@@ -16,13 +14,13 @@ from pathlib import Path
 
 from cryptography import x509
 
-from oned import private
+from oned.base import private
+from oned.base.constants import CA_PORT
+from oned.base.errors import JoinError, OnedError
 from oned.cli.server import joining
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import Config, Environment
-from oned.constants import CA_PORT
-from oned.errors import JoinError, OnedError
 from oned.fitness.conditions import AUTHORITY_DAYS
 from oned.net.endpoint import located
 from oned.net.pki import AUTHORITY_KEY

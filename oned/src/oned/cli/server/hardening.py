@@ -4,8 +4,6 @@ HTTPS takes two rounds over the servers. The first adds it beside HTTP, because 
 servers that are still to come, call over HTTP. The second turns HTTP off.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import socket
@@ -15,8 +13,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
-from oned import textfiles
 from oned.agent.trust import client_context
+from oned.base import textfiles
+from oned.base.errors import JoinError
 from oned.cli.confirmation import agrees
 from oned.cli.server import draining, protecting, units
 from oned.cli.settings import settings as load_settings
@@ -25,7 +24,6 @@ from oned.cli.toolkit import outages
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import parse_config, profile
 from oned.config.installation import installation_of
-from oned.errors import JoinError
 from oned.manual import cite
 from oned.model.accounts.protection import State
 from oned.net import pki

@@ -1,19 +1,17 @@
 """``oned invite``: prints the command that joins further machines, or revokes its tokens."""
 
-from __future__ import annotations
-
 import os
 import time
 from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from oned.base.constants import CA_PORT
+from oned.base.errors import JoinError
 from oned.cli.server import units
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import kinds
-from oned.constants import CA_PORT
-from oned.errors import JoinError
 from oned.net import pki
 from oned.net.endpoint import is_own
 from oned.net.pki.issuing import why_not_issuing

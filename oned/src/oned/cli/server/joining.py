@@ -1,7 +1,5 @@
 """``oned join``: makes this machine a server of an existing zone, and starts it."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import sys
@@ -14,6 +12,7 @@ import click
 from lxml import etree
 
 from oned.agent.trust import client_context
+from oned.base.errors import ConfigError, JoinError
 from oned.cli.client import Client, ClientError
 from oned.cli.server import protecting, units
 from oned.cli.server.draining import show_command
@@ -21,7 +20,6 @@ from oned.cli.terminal import echo, read_stdin_line
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import Config, load_config, load_environment
-from oned.errors import ConfigError, JoinError
 from oned.net import pki
 from oned.server.enrolment import applying, calls, joining, renewal
 from oned.server.enrolment.applying import Application

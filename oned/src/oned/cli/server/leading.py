@@ -1,7 +1,5 @@
 """``oned while-leading``: runs a program only while the server on this machine leads its zone."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -10,10 +8,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from oned.base.errors import ConfigError
 from oned.cli.terminal import echo
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import AdminSettings
-from oned.errors import ConfigError
 
 POLL_SECONDS = 0.25
 ANSWER_SECONDS = 2.0

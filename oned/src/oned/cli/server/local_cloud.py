@@ -4,8 +4,6 @@ Objects are looked up by name and created only if missing, so every step is idem
 is the middle of an API method's name: ``vm``, ``image``, ``vn``.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from lxml import etree

@@ -1,7 +1,5 @@
 """``oned zone up``, ``harden``, ``down`` and ``status``: a zone of real servers on this machine."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import shlex

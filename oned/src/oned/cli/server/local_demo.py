@@ -1,7 +1,5 @@
 """``oned demo``: starts a local zone with a simulated cloud, and says what to try next."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import sys

@@ -3,8 +3,6 @@
 As in ``local_cloud``, every step is idempotent.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Any
 

@@ -4,12 +4,10 @@ These are the profile's settings, sealed backups and protected credentials. The 
 in the zone's directory, outside those of the servers.
 """
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 
-from oned import textfiles
+from oned.base import textfiles
 from oned.cli.client import ClientError
 from oned.cli.server.local_server import LocalServer, load_server
 from oned.cli.server.local_zone import POLL_SECONDS, WAIT_SECONDS, LocalZone, Status, zone_id

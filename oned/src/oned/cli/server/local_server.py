@@ -10,8 +10,6 @@ D/<name>/var/        its database
 D/<name>/oned.log    its log, appended to by each start
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json
@@ -28,10 +26,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from oned.base.constants import FEDERATION_PORT
+from oned.base.errors import OnedError
 from oned.cli.toolkit.resource import CommandError
 from oned.config import Config, load_config
-from oned.constants import FEDERATION_PORT
-from oned.errors import OnedError
 from oned.net.pki import (
     API_CERTIFICATE,
     API_KEY,
@@ -219,7 +217,7 @@ def read_status(port: int) -> dict[str, Any] | None:
         response = connection.getresponse()
         body = response.read(MAXIMUM_STATUS)
         status = json.loads(body) if response.status == http.client.OK else None
-    except (OSError, ValueError, http.client.HTTPException):
+    except OSError, ValueError, http.client.HTTPException:
         return None
     finally:
         connection.close()
@@ -369,7 +367,7 @@ def _is_free(port: int, *, is_shared: bool = False) -> bool:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, int(is_shared))
         try:
             probe.bind((ADDRESS, port))
-        except (OSError, OverflowError):
+        except OSError, OverflowError:
             return False
     return True
 

@@ -13,8 +13,6 @@ The first server creates the zone's database, once. The others are added one at 
 the previous one has become a voter. A second ``up`` starts the stopped servers.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import secrets
@@ -26,8 +24,8 @@ from typing import Any
 
 import msgspec
 
-from oned import textfiles
 from oned.agent.trust import client_context
+from oned.base import textfiles
 from oned.cli.client import ApiError, Client, load_authorities
 from oned.cli.server.local_server import (
     LocalServer,

@@ -1,7 +1,5 @@
 """The commands of ``oned``, which set up and run a server, or a whole zone on this machine."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable
@@ -9,7 +7,9 @@ from pathlib import Path
 
 import click
 
-from oned import advice
+from oned.base import advice
+from oned.base.constants import CA_PORT
+from oned.base.errors import ConfigError, PeerError
 from oned.cli import startup
 from oned.cli.command import exit_code, run, version_text
 from oned.cli.confirmation import confirm_option
@@ -24,8 +24,6 @@ from oned.config import (
     retention,
 )
 from oned.config.installation import installation_of
-from oned.constants import CA_PORT
-from oned.errors import ConfigError, PeerError
 from oned.net import pki
 from oned.net.pki.latest_keys import LatestKeys
 

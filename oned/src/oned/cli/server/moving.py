@@ -1,15 +1,13 @@
 """``oned move``: records new addresses of servers on this machine."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 
+from oned.base.errors import ConfigError, OnedError
 from oned.cli.terminal import echo
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import Config, Environment
-from oned.errors import ConfigError, OnedError
 from oned.server import identity
 from oned.server.enrolment import renewal
 from oned.server.moves import displacement, plan

@@ -3,21 +3,17 @@
 The options are accepted, so that existing scripts keep working.
 """
 
-from __future__ import annotations
-
 import functools
 import gzip
 import zlib
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
+from oned.base.errors import StorageError
 from oned.cli.terminal import echo
-from oned.errors import StorageError
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 _OPTIONS = (
     (("-S",), "host", "MySQL server"),
@@ -39,7 +35,7 @@ _DUMPS = (
 """Text near the start of the files that are often mistaken for a backup."""
 
 
-def mysql_options(function: F) -> F:
+def mysql_options[F: Callable[..., Any]](function: F) -> F:
     """Add OpenNebula's MySQL options to a command. They are ignored, with a notice.
 
     This also adds ``--verbose``, which the command can read from click's context, and
@@ -96,7 +92,7 @@ def refuse_dump(location: str, path: Path) -> None:
         try:
             with gzip.open(path) as packed:
                 head = packed.read(_HEAD_BYTES)
-        except (OSError, EOFError, zlib.error):
+        except OSError, EOFError, zlib.error:
             return  # a truncated backup, which its reader will report
     if head.startswith(b"SQLite format 3\0"):
         raise StorageError(

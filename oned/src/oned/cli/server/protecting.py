@@ -3,20 +3,18 @@
 Each can be repeated.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
+from oned.base.errors import JoinError
 from oned.cli.client import Client
 from oned.cli.server import units
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.own_zone import local_client, local_status
 from oned.config import Config, profile
-from oned.errors import JoinError
 from oned.model.accounts.protection import State
 from oned.server.forced_bootstrap import read_credentials
 from oned.server.sealing import deposits

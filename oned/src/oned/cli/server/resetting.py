@@ -1,19 +1,17 @@
 """``oned reset-admin``: restores oneadmin's login through the server on this machine."""
 
-from __future__ import annotations
-
 import secrets
 from http import HTTPStatus
 
 import msgspec
 
-from oned.advice import Advice
+from oned.base.advice import Advice
+from oned.base.errors import ConfigError
 from oned.cli.client import ClientError
 from oned.cli.terminal import echo
 from oned.cli.toolkit.own_zone import local_client
 from oned.config import Config, Environment
 from oned.config.installation import installation_of
-from oned.errors import ConfigError
 from oned.server.admin_reset import PATH, ResetRequest, permit_path
 from oned.server.forced_bootstrap import read_credentials
 

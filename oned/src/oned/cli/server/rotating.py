@@ -1,12 +1,10 @@
 """``oned pki rotate``: advances the replacement of the CA, and says what to do next."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 
+from oned.base.errors import PeerError
 from oned.cli.terminal import echo
-from oned.errors import PeerError
 from oned.net import pki
 from oned.net.pki import rotation
 

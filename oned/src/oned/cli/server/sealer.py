@@ -1,16 +1,14 @@
 """Verifies and seals a backup, for ``onedb backup`` and as a subprocess of a server."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path
 
 import msgspec
 
+from oned.base.errors import OnedError
 from oned.cli.server.backup_check import ends_in_order, examine
 from oned.cli.settings import settings
-from oned.errors import OnedError
 from oned.model.tables import zone_history
 from oned.server.sealing import deposits, verifying
 from oned.server.sealing.layout import Layout

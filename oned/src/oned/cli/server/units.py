@@ -1,16 +1,14 @@
 """Starts and stops the package's systemd units."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
 from pathlib import Path
 
-from oned import textfiles
+from oned.base import textfiles
+from oned.base.constants import CONFIG_PATH
+from oned.base.errors import JoinError
 from oned.config import environment_file
-from oned.constants import CONFIG_PATH
-from oned.errors import JoinError
 
 UNIT = "opennebula.service"
 CA_UNIT = "opennebula-ca.service"

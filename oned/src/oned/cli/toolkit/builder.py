@@ -13,13 +13,11 @@ In the callbacks, ``typed`` holds the unparsed arguments and options by name, ``
 or names of the objects, and ``form`` is "xml", "json", "yaml", or None for plain text.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -49,7 +47,7 @@ _EXTENDED = Flag("-e", "--extended", "Ask for the whole objects, for -x, -j and 
 _DRY = Flag("", "--dry", "Print the template and change nothing")
 _FILTER_HELP = "Filter: a (all), m (mine), g (my groups), G (my primary group), or a user"
 
-Prepare: TypeAlias = "Callable[[Session, list[_Element]], None]"
+type Prepare = "Callable[[Session, list[_Element]], None]"
 """Adds to objects the data that their columns and sections need, but the API does not return."""
 
 

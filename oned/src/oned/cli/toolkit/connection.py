@@ -1,7 +1,5 @@
 """The options that say which front-end a command calls, and as which user."""
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Formats the XML of API objects as indented XML, JSON, YAML, or editable template text."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable
 from typing import Any
@@ -9,7 +7,7 @@ from typing import Any
 import click
 from lxml import etree
 
-from oned.printable import CONTROLS, printable
+from oned.base.printable import CONTROLS, printable
 from oned.template import Attribute, Template, Value, Vector
 
 

@@ -3,13 +3,11 @@
 Throughout, ``typed`` is the user's unparsed input, keyed by argument name or ``--long`` option.
 """
 
-from __future__ import annotations
-
 import functools
 import select
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -36,10 +34,10 @@ from oned.cli.toolkit.zone_argument import zone_argument
 if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
 
-Words: TypeAlias = Mapping[str, str]
+type Words = Mapping[str, str]
 """What was typed, unchecked, by the name of its argument or option."""
 
-_Decorator: TypeAlias = Callable[[Callable[..., Any]], Callable[..., Any]]
+type _Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 _FILE = Argument("file", default="")
 _PIPE_SECONDS = 0.2

@@ -3,8 +3,6 @@
 Polling the job takes one call however many VMs it has, and needs no rights on them.
 """
 
-from __future__ import annotations
-
 import re
 
 from lxml.etree import _Element

@@ -4,20 +4,16 @@
 are shown. Names are Ruby's symbols: ``:NAME:``. The first colon and the case do not matter.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
-from oned import textfiles
+from oned.base import textfiles
 from oned.cli.declare.program import Column
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.tables import Table
-
-T = TypeVar("T")
 
 SYSTEM_DIRECTORY = Path("/etc/one/cli")
 
@@ -52,7 +48,7 @@ def read(program: str, name: str | None, columns: Iterable[Column]) -> Table:
     return table
 
 
-def setting(program: str, key: str, parse: Callable[[dict[str, object]], T]) -> T:
+def setting[T](program: str, key: str, parse: Callable[[dict[str, object]], T]) -> T:
     """Return ``parse`` applied to the mapping under ``key`` in a program's configuration file.
 
     A missing file or key counts as an empty mapping. An invalid one raises ``CommandError``.

@@ -1,10 +1,7 @@
 """Lets commands that poll the API wait out a failover."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from oned.cli.client import ClientError
 from oned.cli.terminal import echo
@@ -14,15 +11,13 @@ POLL_SECONDS = 1.0
 OUTAGE_SECONDS = 120
 """How long the zone may be unavailable before the command gives up."""
 
-T = TypeVar("T")
-
 
 def is_outage(error: ClientError) -> bool:
     """Return True unless ``error`` is a refusal, so that an idempotent step is worth retrying."""
     return error.kind is not FailureKind.REFUSED
 
 
-def through_outages(step: Callable[[], T]) -> T:
+def through_outages[T](step: Callable[[], T]) -> T:
     """Return the result of ``step``, retrying for ``OUTAGE_SECONDS`` while the zone is down.
 
     The first retry prints its reason. A refusal is raised immediately. The step is also retried

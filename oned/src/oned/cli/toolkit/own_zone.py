@@ -4,8 +4,6 @@
 The client or session of those other commands is called ``usual`` here.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import urllib.request
@@ -15,6 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from oned.agent.trust import client_context
+from oned.base.constants import RPC_PORT
+from oned.base.errors import OnedError
 from oned.cli import authorities
 from oned.cli.client import Client, ClientError
 from oned.cli.credentials import DEFAULT_ENDPOINT, pod_endpoint
@@ -23,8 +23,6 @@ from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zones import ANSWER_SECONDS
 from oned.config import AdminSettings, Config, Environment, load_config
-from oned.constants import RPC_PORT
-from oned.errors import OnedError
 from oned.server import identity
 
 
@@ -49,7 +47,7 @@ def client_for(usual: Client, config_path: Path) -> Client:
         return usual
     try:
         config, environment = settings(config_path)
-    except (OnedError, OSError):
+    except OnedError, OSError:
         if is_named:
             raise
         return usual
@@ -84,7 +82,7 @@ def with_tls(usual: Client) -> Client:
     try:
         config = load_config(default_path().absolute(), server_variables(default_path()))
         return _local(usual, config) if config.api_tls and config.port == RPC_PORT else usual
-    except (OnedError, OSError):
+    except OnedError, OSError:
         return usual  # The server's answer says what is wrong.
 
 
@@ -103,7 +101,7 @@ def stored_zone(environment: Environment) -> int | None:
     path = environment.var / "one.db"
     try:
         return identity.zone_id(path) if path.exists() else None
-    except (OnedError, OSError):
+    except OnedError, OSError:
         return None
 
 
@@ -145,7 +143,7 @@ def local_status(admin: AdminSettings, *, seconds: float = 5) -> dict[str, Any]:
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with direct.open(url, timeout=seconds) as answer:
             status: dict[str, Any] = json.load(answer)
-    except (OSError, ValueError, HTTPException):
+    except OSError, ValueError, HTTPException:
         return {}
     return status
 

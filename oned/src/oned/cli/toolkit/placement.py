@@ -1,7 +1,5 @@
 """Prints the answer of ``one.vm.why`` and ``one.template.dryrun``."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.terminal import echo

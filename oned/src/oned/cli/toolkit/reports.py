@@ -1,7 +1,5 @@
 """Options and filters of the commands that report on a period."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import click

@@ -1,7 +1,5 @@
 """Names the kinds of API objects, such as hosts, and reads their templates from the user."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 import os
@@ -13,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from oned import textfiles
+from oned.base import textfiles
+from oned.base.errors import OnedError
 from oned.cli.terminal import read_stdin
-from oned.errors import OnedError
 
 if TYPE_CHECKING:
     from oned.cli.declare.program import Program

@@ -1,12 +1,9 @@
 """Repeats idempotent requests on a zone's servers in turn."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 from oned.agent.backoff import Backoff
@@ -14,10 +11,8 @@ from oned.cli.client import ClientError
 from oned.cli.toolkit.outages import is_outage
 from oned.cli.toolkit.session import Session
 
-PATIENCE_SECONDS = 300
+MAX_WAIT_SECONDS = 300
 _BACKOFF = Backoff(first=0.1, most=2.0)
-
-T = TypeVar("T")
 
 
 class Servers:
@@ -43,18 +38,18 @@ class Servers:
                 if urlsplit(endpoint.text).scheme == urlsplit(own.endpoint).scheme
             )
 
-    def retry(self, request: Callable[[Session], T], *, deadline: float | None = None) -> T:
+    def retry[T](self, request: Callable[[Session], T], *, deadline: float | None = None) -> T:
         """Run an idempotent request and return its result, trying the next server on failure.
 
         A refusal is raised immediately, and other API errors after the monotonic time
-        ``deadline``, by default ``PATIENCE_SECONDS`` after the first.
+        ``deadline``, by default ``MAX_WAIT_SECONDS`` after the first.
         """
         pauses = iter(_BACKOFF)
         while True:
             try:
                 return request(Session(lambda: self._clients[0]))
             except ClientError as error:
-                deadline = deadline or time.monotonic() + PATIENCE_SECONDS
+                deadline = deadline or time.monotonic() + MAX_WAIT_SECONDS
                 if not is_outage(error) or time.monotonic() > deadline:
                     raise
                 self._say(f"Retrying: {error}")

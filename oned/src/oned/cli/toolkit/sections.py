@@ -1,13 +1,12 @@
 """Prints the output of ``show`` commands: the sections that a program declares for an object."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 import click
 
+from oned.base.printable import one_line
 from oned.cli.client import ClientError
 from oned.cli.declare.program import Section
 from oned.cli.declare.values import number
@@ -15,7 +14,6 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.documents import shown_as_template
 from oned.cli.toolkit.resource import Resource
 from oned.cli.toolkit.tables import Table
-from oned.printable import one_line
 
 if TYPE_CHECKING:
     from lxml.etree import _Element

@@ -1,7 +1,5 @@
 """One command's connection to the front-end. Loaded when a command runs, not for its help."""
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Callable, Iterable

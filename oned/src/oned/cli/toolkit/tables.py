@@ -5,8 +5,6 @@ what is left of its width. A column grows rather than cut an ID or an IP address
 name another object. A user's file may lay them out otherwise, see ``layouts``.
 """
 
-from __future__ import annotations
-
 import functools
 import operator
 import re
@@ -19,9 +17,9 @@ from typing import Any
 
 import click
 
+from oned.base.printable import one_line
 from oned.cli.declare.program import Column
 from oned.cli.toolkit.resource import CommandError, program_from
-from oned.printable import one_line
 
 _FILTER = re.compile(r"([A-Za-z0-9_]+)\s*(!=|<=|>=|=|<|>|~)\s*(.*)")
 _COMPARISONS: Mapping[str, Callable[[Any, Any], bool]] = {
@@ -158,17 +156,17 @@ class Table:
         ]
         titles = [column.name for column in columns]
         if options.csv:
-            cells = [list(map(_without_formula, columns, row)) for row in cells]
+            cells = [list(map(_without_formula, columns, row, strict=False)) for row in cells]
             return _csv([titles, *cells] if options.header else cells, options.csv_delimiter)
         sizes = self._sizes(columns, cells, options, width)
         lines = []
         if options.header:
-            header = " ".join(map(_cell, columns, titles, sizes))
+            header = " ".join(map(_cell, columns, titles, sizes, strict=False))
             lines.append(click.style(header, bold=True, underline=True) if width else header)
         for row in cells:
-            parts = map(_cell, columns, row, sizes)
+            parts = map(_cell, columns, row, sizes, strict=False)
             if width:
-                parts = map(_coloured, columns, parts)
+                parts = map(_coloured, columns, parts, strict=False)
             lines.append(" ".join(parts).rstrip())
         return "\n".join(lines)
 

@@ -1,7 +1,5 @@
 """The client's end of the WebSocket tunnel, which connects to a VM through the API's port."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import os
@@ -9,22 +7,21 @@ import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, closing, suppress
 from functools import partial
-from typing import TypeAlias
 from urllib.parse import unquote, urljoin
 
 import aiohttp
 
-from oned import background
 from oned.agent.trust import system_context
+from oned.base import background
+from oned.base.constants import TUNNEL_ERROR_HEADER
 from oned.cli.client import Client, ClientError
 from oned.cli.terminal import echo
-from oned.constants import TUNNEL_ERROR_HEADER
 
 LOOPBACK = "127.0.0.1"
 _BLOCK_BYTES = 64 * 1024
 _SILENCE_SECONDS = 60.0
 
-Socket: TypeAlias = aiohttp.ClientWebSocketResponse
+type Socket = aiohttp.ClientWebSocketResponse
 
 
 @asynccontextmanager

@@ -1,7 +1,5 @@
 """Adds ``--wait`` to the commands that start operations on VMs. ``waiting`` does the waiting."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ Before each call that may start one, the session notes the position of the VM's 
 position, ``one.vm.outcome`` later says what became of this very call.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -87,7 +85,7 @@ def run(
     waiting = _WaitingSession(session, seconds, is_fixed=is_fixed)
     try:
         command(waiting)
-    except (click.exceptions.Exit, ClientError, CommandError):
+    except click.exceptions.Exit, ClientError, CommandError:
         waiting.wait()
         raise
     if not waiting.wait():

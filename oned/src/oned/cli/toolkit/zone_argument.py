@@ -1,7 +1,5 @@
 """The argument ``[<zoneid>]``, which may be left out where only one zone can be meant."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 

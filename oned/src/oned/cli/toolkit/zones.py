@@ -1,7 +1,5 @@
 """Connects to another zone of the federation, and verifies that the intended zone answers."""
 
-from __future__ import annotations
-
 import json
 import os
 from contextlib import suppress
@@ -9,7 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from oned import textfiles
+from oned.base import textfiles
+from oned.base.constants import AUTHORITIES_PATH
 from oned.cli import authorities
 from oned.cli.client import (
     ApiError,
@@ -21,7 +20,6 @@ from oned.cli.client import (
 )
 from oned.cli.toolkit.resource import ZONE, CommandError, Resource
 from oned.cli.toolkit.session import Session
-from oned.constants import AUTHORITIES_PATH
 from oned.model.calls.failures import FailureKind
 
 if TYPE_CHECKING:
@@ -240,6 +238,6 @@ def _remembered(current: str) -> list[Listed]:
     try:
         stored = json.loads((directory() / "one_zones").read_bytes())
         zones = [Listed(int(oid), str(name), str(endpoint)) for oid, name, endpoint in stored]
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return []
     return zones if any(it.endpoint == current for it in zones) else []

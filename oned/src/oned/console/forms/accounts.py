@@ -3,22 +3,20 @@
 ``self.id`` is the user or group to act on.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
-from oned.advice import Advice, here
 from oned.api.logins.login_queue import TooManyGuesses
+from oned.base.advice import Advice, here
+from oned.base.constants import GROUP_VIEWS
 from oned.console.forms import user_schedules
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of
 from oned.console.viewer import catch_up
 from oned.console.views.account import belongings, counted
-from oned.constants import GROUP_VIEWS
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import quotas, services

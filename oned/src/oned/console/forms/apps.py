@@ -1,19 +1,17 @@
 """The form that imports a marketplace app: its images, and then a VM template that uses them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cached_property
 from typing import NamedTuple
 
 from lxml import etree
 
+from oned.base.errors import TemplateError
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Refused
 from oned.console.forms.images import datastore_field
 from oned.console.viewer import catch_up
-from oned.errors import TemplateError
 from oned.model.calls import access
 from oned.model.calls.failures import Failure, action_error, from_template
 from oned.model.common.lists import ALL, FROM_START, TO_END

@@ -1,7 +1,5 @@
 """Console forms that make VMs survive their host: fence devices and restart policies."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Console forms that create, edit, schedule and run backup jobs. Each makes a single API call."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

@@ -5,11 +5,9 @@ A *stored field* is prefilled with a current value of the object that the form e
 ``Refused`` is an error that the dialog shows beside a field.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, ClassVar, TypeAlias
+from typing import Any, ClassVar
 
 from oned.console.forms.fields import Field, Refused, explain
 from oned.console.viewer import Viewer
@@ -31,7 +29,7 @@ class ApiCall:
         self.parameters = parameters
 
 
-Send: TypeAlias = Callable[[ApiCall], Awaitable[int]]
+type Send = Callable[[ApiCall], Awaitable[int]]
 
 
 class Form:

@@ -1,7 +1,5 @@
 """The console forms for renaming and deleting, which work alike for many kinds of objects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import ClassVar
 

@@ -4,8 +4,6 @@ A *storage* is one choice of where the content is kept, such as NFS or LVM. It i
 DS_MAD manages images, and TM_MAD the disks of VMs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -128,7 +126,7 @@ _STORAGES: dict[Type, dict[str, _Storage]] = {
                         ("RESTIC_S3_REGION", "Region", "Empty: us-east-1."),
                     )
                 ),
-                *map(_secret, buckets.KEYS, ("Access key ID", "Secret access key")),
+                *map(_secret, buckets.KEYS, ("Access key ID", "Secret access key"), strict=False),
                 _PASSWORD,
             ],
         ),

@@ -3,8 +3,6 @@
 A *model reference* is a model class, paired with the attributes that give an object's ID or name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import islice

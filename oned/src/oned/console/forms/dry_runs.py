@@ -5,18 +5,16 @@ and a group. A ``Verdict`` holds the call's failure, if any, with its warnings a
 the *drafted* objects that it would create or edit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from decimal import Decimal
 
 from oned.agent.protocol import Query, Result
+from oned.base.errors import ProposalError, TemplateError
 from oned.console.forms.base import ApiCall
 from oned.console.viewer import Viewer
 from oned.console.views.base import Json
-from oned.errors import ProposalError, TemplateError
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import quotas
 from oned.model.calls import subjects, wording
@@ -74,7 +72,7 @@ async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
             check_zone(services, method, services.zone.value)
             method.handler(call, *arguments)
             check_orders(call, services.phase)
-        except (_NeedsHost, ProposalError):
+        except _NeedsHost, ProposalError:
             pass
         except Failure as error:
             failure = error

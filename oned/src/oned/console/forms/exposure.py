@@ -4,11 +4,8 @@ A NIC passes whatever any rule of any of its security groups allows. It passes e
 network does not filter traffic. An *open NIC* is one that all traffic from anywhere reaches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TypeAlias
 
 from oned.console.names import Names
 from oned.console.viewer import Viewer
@@ -29,7 +26,7 @@ from oned.resources.vms.model import Vm
 from oned.template import Vector, types
 from oned.transactions.fair_scheduling import pause
 
-_Nic: TypeAlias = Mapping[str, str]
+type _Nic = Mapping[str, str]
 
 _RULES_SHOWN = 8
 _EVERYTHING = "All traffic from anywhere"

@@ -5,8 +5,6 @@ attribute type. A *form answer* is the text that the user enters. ``Refused`` is
 form shows, beside a field if it names one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
@@ -14,10 +12,10 @@ from typing import Any, NamedTuple
 from lxml import etree
 
 from oned.api import listings
+from oned.base.errors import TemplateError
 from oned.console.names import distinct_labels
 from oned.console.viewer import Viewer, parse
 from oned.console.views.base import Json
-from oned.errors import TemplateError
 from oned.model.calls import subjects, wording
 from oned.model.calls.failures import Code, Failure
 from oned.model.common.lists import ALL, FROM_START, TO_END, Listing

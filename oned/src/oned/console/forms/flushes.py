@@ -1,7 +1,5 @@
 """Tells the user which VMs the scheduler cannot move when their host is flushed (emptied)."""
 
-from __future__ import annotations
-
 from oned.console import messages
 from oned.console.forms.targets import load_offers
 from oned.console.names import Names

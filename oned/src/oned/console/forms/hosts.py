@@ -4,8 +4,6 @@
 it a poor leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.console import messages

@@ -1,7 +1,5 @@
 """Console forms that create images, set their persistence, and restore backups as templates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from lxml import etree

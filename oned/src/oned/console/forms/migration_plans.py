@@ -4,8 +4,6 @@ Each VM uses up CPU and memory for those after it. Nothing is stored: the page t
 form ``vm-migrate`` for each VM, with the planned values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Sequence
 
 from oned.console import messages

@@ -4,8 +4,6 @@
 and gateway unless it has its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Forms that move a user to another group or transfer ownership, each in a single API call."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -8,11 +8,8 @@ A *result digest* is a hash of a form's results, without the IDs, addresses and 
 objects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from hashlib import sha256
-from typing import TypeAlias
 
 from oned.console import audience
 from oned.console.forms import dependencies, exposure
@@ -30,7 +27,7 @@ from oned.resources.vms.model import Vm
 from oned.template import ssh_keys
 from oned.transactions.fair_scheduling import pause
 
-_Subject: TypeAlias = Vm | VmTemplate
+type _Subject = Vm | VmTemplate
 
 _SHOWN_MAX = 5
 _DEVICE_ITEMS = ("IMAGE_ID", "NETWORK_ID", "SECURITY_GROUPS")

@@ -3,8 +3,6 @@
 ``item`` identifies the rule to edit, and is -1 for a new rule.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property

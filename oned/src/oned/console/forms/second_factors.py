@@ -1,7 +1,5 @@
 """Console forms that reset a user's second factor, or make one mandatory for a group."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.console.forms.base import ApiCall, Form

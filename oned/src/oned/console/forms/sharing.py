@@ -4,8 +4,6 @@ A *dependency* is an object that users also need access to, such as a template's
 network* (a private one) cannot be used through rules for its cluster, such as those of VDCs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cached_property
 from typing import ClassVar

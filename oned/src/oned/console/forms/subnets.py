@@ -6,8 +6,6 @@ inconsistent one is treated as a typo.
 A ``Span`` is such a range: its first address, its size, and its subnet if known.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_interface, ip_network
 

@@ -1,7 +1,5 @@
 """Loads the hosts and datastores among which a preview places VMs."""
 
-from __future__ import annotations
-
 from oned.console.viewer import Viewer
 from oned.model.access.permissions import Right
 from oned.model.calls import access

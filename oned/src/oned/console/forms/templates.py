@@ -1,7 +1,5 @@
 """Console forms that create a VM template from a few answers, or edit one as text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.console.forms.base import ApiCall, Form

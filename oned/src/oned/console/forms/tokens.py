@@ -3,8 +3,6 @@
 Users need a token for the API if they have no password, or if their group requires a second factor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.console.forms.base import ApiCall, Form

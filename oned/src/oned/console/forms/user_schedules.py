@@ -1,7 +1,5 @@
 """Finds the schedules that run with a user's rights, and so stop when the account does."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 from oned.console.names import Names

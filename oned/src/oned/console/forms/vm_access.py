@@ -1,7 +1,5 @@
 """The console form that changes the SSH keys in a VM's context."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.console.forms.base import ApiCall

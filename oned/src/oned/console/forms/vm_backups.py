@@ -1,7 +1,5 @@
 """Console forms that take, configure and restore a VM's backups."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from functools import cached_property
@@ -177,7 +175,10 @@ class Restore(VmForm):
                 for increment in reversed(chain)
             ]
             yield Field("INCREMENT_ID", "Point in time", is_required=True, options=options)
-        disks = [Option(_ALL, "All of the backup"), *map(Option, self._disks, self._disks.values())]
+        disks = [
+            Option(_ALL, "All of the backup"),
+            *map(Option, self._disks, self._disks.values(), strict=False),
+        ]
         yield Field("DISK_ID", "Disks", is_required=True, options=disks)
 
     def warning(self) -> str:

@@ -1,7 +1,5 @@
 """The base class and the shared fields of the console's forms about VMs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import cached_property
 

@@ -3,8 +3,6 @@
 ``item`` is a disk's ID.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.console.forms.base import ApiCall

@@ -3,8 +3,6 @@
 The hosts are read even if the user may only deploy to them. Only the names of models are shown.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection
 

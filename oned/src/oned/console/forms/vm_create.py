@@ -4,8 +4,6 @@ The call sends only the attributes that the user changes or the template lacks, 
 template.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -3,8 +3,6 @@
 ``item`` is the ID of the disk or NIC to act on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

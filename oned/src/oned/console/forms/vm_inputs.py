@@ -1,7 +1,5 @@
 """Turns a VM template's USER_INPUTS, the questions that it asks at creation, into form fields."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from lxml import etree

@@ -3,13 +3,12 @@
 A *profile* is the hardware that suits a guest system.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 
+from oned.base.errors import ProposalError
 from oned.console.forms import vm_cpus, vm_new
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option
@@ -17,7 +16,6 @@ from oned.console.forms.vm_base import SIZES, iso_field, network_options, size_f
 from oned.console.forms.vm_profiles import LINUX, PROFILES, Profile
 from oned.console.forms.vm_storage import PlacedVm
 from oned.console.viewer import joined
-from oned.errors import ProposalError
 from oned.model.calls import wording
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

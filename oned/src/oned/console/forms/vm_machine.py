@@ -1,7 +1,5 @@
 """Console forms for a VM's boot order, screen, TPM and CPU model, which apply at its next start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """Shared parts of the forms that create a VM or NIC: an empty disk, and the security group."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Console forms for the actions of ``one.vm.action``, and for retrying a failed operation."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from oned.console.forms.base import FORMS, ApiCall, Form

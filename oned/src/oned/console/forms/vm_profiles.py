@@ -1,7 +1,5 @@
 """Declares the guest systems that the installation form offers, and the hardware of each."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Console forms that add and delete a VM's scheduled actions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 

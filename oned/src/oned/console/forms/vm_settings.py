@@ -1,7 +1,5 @@
 """Console forms that rename, describe, lock and migrate a VM."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from oned.console.forms import dry_runs, migration_plans

@@ -4,8 +4,6 @@ A VM is shared with its group through its permissions, and with one user through
 only administrators may write. Unlike the objects in ``sharing``, it needs nothing else shared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cached_property
 

@@ -3,8 +3,6 @@
 To revert or delete, ``item`` is the ID of the system snapshot, or of the snapshot's disk.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import ClassVar
 

@@ -3,8 +3,6 @@
 A VM *survives* its host if it restarts on another one after a failure, which needs shared storage.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Console views of the logged-in account, and of users and groups with their quotas."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress

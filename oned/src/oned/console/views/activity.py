@@ -4,8 +4,6 @@ The view's query may name a VM or a search term, and a filter: "changes", "refus
 calls) or "failed" (only errors of VMs, and other objects' failed tasks).
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -4,8 +4,6 @@ A host's forecast has the outlooks of its running VMs. Both depend on hosts, clu
 users' VMs, so only administrators get them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 from oned.console import messages

@@ -1,10 +1,7 @@
 """Console views of backup jobs, and of how old each VM's last backup is."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable
 from functools import cached_property
-from typing import TypeVar
 
 from oned.console import backup_facts, backup_obstacles, messages, search
 from oned.console.backup_facts import VmFacts
@@ -26,8 +23,6 @@ from oned.resources.vms.backups.rows import FAILURES
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES
 from oned.transactions.fair_scheduling import pause
-
-_T = TypeVar("_T")
 
 JOB_TABLES = (BackupJob.KIND.table, JOB_SCHEDULES.name, *backup_obstacles.TABLES)
 
@@ -75,7 +70,7 @@ def _job_details(call: Call, obstacles: Obstacles, job: BackupJob) -> Json:
     return {"seconds": backup_facts.seconds_run(call, job), "obstacle": obstacles.of_job(job)}
 
 
-async def _read_vms(view: View, ids: Iterable[int], extract: Callable[[str], _T]) -> dict[int, _T]:
+async def _read_vms[T](view: View, ids: Iterable[int], extract: Callable[[str], T]) -> dict[int, T]:
     """Return what ``extract`` reads from each VM's XML, from the server's cache where possible."""
     snapshot = view.viewer.versions(rules.TABLE)
     cached = view.shared.cache.column(Vm.KIND.table, extract, snapshot)

@@ -1,11 +1,9 @@
 """The base class of views, the JSON documents that pages subscribe to, and their XML helpers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Annotated, Any, TypeAlias, cast
+from typing import Annotated, Any, cast
 
 from lxml import etree
 from msgspec import Meta, Struct
@@ -19,9 +17,9 @@ from oned.console.viewer import Viewer
 from oned.console.vm_usage import VmUsage
 from oned.transactions.problem_index import ProblemIndex
 
-Json: TypeAlias = dict[str, Any]
-Id: TypeAlias = Annotated[int, Meta(ge=-1, lt=2**31)]
-_Count: TypeAlias = Annotated[int, Meta(ge=0, lt=2**31)]
+type Json = dict[str, Any]
+type Id = Annotated[int, Meta(ge=-1, lt=2**31)]
+type _Count = Annotated[int, Meta(ge=0, lt=2**31)]
 
 
 class Query(Struct, frozen=True, forbid_unknown_fields=True):

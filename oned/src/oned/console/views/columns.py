@@ -3,8 +3,6 @@
 They work on the stored text, without building a tree.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from ipaddress import ip_address
 

@@ -5,8 +5,6 @@ A month is a number, counted from January of the year 0.
 A *bill* is one VM's cost for one month.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from decimal import Decimal
 from operator import attrgetter

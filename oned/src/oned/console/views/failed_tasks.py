@@ -4,8 +4,6 @@ They do not depend on the audit trail. Each has a ``source``: the type of its ob
 of its log line or task.
 """
 
-from __future__ import annotations
-
 from oned.console import messages, task_states
 from oned.console import tasks as labels
 from oned.console.names import Names

@@ -3,8 +3,6 @@
 A *point* is a pair of time and value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from itertools import pairwise
 from statistics import fmean

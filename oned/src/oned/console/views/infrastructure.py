@@ -1,7 +1,5 @@
 """The web console's views (JSON documents) of one host, and of one network with its leases."""
 
-from __future__ import annotations
-
 from oned.console import messages
 from oned.console.names import Names
 from oned.console.viewer import parse

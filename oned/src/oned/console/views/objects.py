@@ -3,8 +3,6 @@
 An object's *summary* is its row in a list, and its *sharing* says who may use it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Console views of the work in progress on the VMs and images that the user may see."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Hashable, Iterator
 from contextlib import suppress

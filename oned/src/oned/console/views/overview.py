@@ -1,7 +1,5 @@
 """The views of the console's start page: capacity, problems, and what an empty zone lacks."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from dataclasses import replace
 from functools import cached_property

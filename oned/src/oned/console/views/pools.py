@@ -3,8 +3,6 @@
 A ``Pool`` describes one list. Backups and other images are in separate lists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import cached_property
 from itertools import filterfalse, islice

@@ -4,8 +4,6 @@ A row has the object's ID and name, and its main figures. Its ``group``, if any,
 or type by which the list can be filtered, such as "running".
 """
 
-from __future__ import annotations
-
 import zlib
 from enum import IntEnum
 from ipaddress import summarize_address_range

@@ -1,7 +1,5 @@
 """Console views that follow tasks: the work that continues after a call was answered."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from functools import cached_property
 

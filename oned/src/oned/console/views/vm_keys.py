@@ -1,7 +1,5 @@
 """Describes the SSH keys of a VM or template, and whose they are, for pages and previews."""
 
-from __future__ import annotations
-
 from oned.console.views.base import Json
 from oned.model.access.permissions import Right
 from oned.model.accounts.users import User

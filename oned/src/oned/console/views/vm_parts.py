@@ -1,7 +1,5 @@
 """The devices, snapshots, scheduled actions and backups of a VM, for its pages."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Mapping
 from contextlib import suppress
 

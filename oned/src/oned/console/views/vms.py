@@ -1,7 +1,5 @@
 """The views of one VM: its details, its placement, its screen, and the template of a new one."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterator
 

@@ -3,8 +3,6 @@
 They need no leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from contextlib import suppress
 from datetime import datetime
@@ -14,7 +12,7 @@ import msgspec
 
 from oned.console import problems
 from oned.console.views.base import Json, View
-from oned.fitness import outlook
+from oned.fitness import problem_list
 from oned.fitness.overview import Overview
 from oned.fitness.problems import Concern
 from oned.model.calls.failures import Failure
@@ -46,7 +44,7 @@ class ZoneView(ServerView):
         others = [member["id"] for member in own["members"] if member["id"] != own["server_id"]]
         cached = await self.shared.survey.reports(self.viewer, others)
         reports = {server_id: cached[server_id] for server_id in others if server_id in cached}
-        zone = assemble(own, reports, services.now()) | {"id": services.zone_id}
+        zone: Json = assemble(own, reports, services.now()) | {"id": services.zone_id}
         if federation := zone["federation"]:
             zone["zones"] = [self._member(lag) for lag in overview.zones(federation)]
         return zone
@@ -108,7 +106,7 @@ def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Concern]:
             views.append(msgspec.convert(report.get("fitness"), Overview))
     if not views:
         return []
-    zone = outlook.combine(views)
+    zone = problem_list.combine(views)
     by_id = {entry.id: entry for entry in zone.servers}
     for server in servers:
         if (fitness := by_id.get(server["id"])) is not None:
@@ -117,7 +115,7 @@ def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Concern]:
                 "impairments": sorted({impairment.name for impairment in fitness.impairments}),
                 "is_kept": bool(fitness.despite),
             }
-    return outlook.standing(*views)
+    return problem_list.standing(*views)
 
 
 def _server(member: Json, reports: dict[int, Json | None], own: Json) -> Json:

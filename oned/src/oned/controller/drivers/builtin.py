@@ -1,7 +1,5 @@
 """The built-in drivers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

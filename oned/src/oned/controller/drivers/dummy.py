@@ -5,8 +5,6 @@ domains run, and a VM stays in the state that its last operation left it in. The
 the leader derives that from their VMs and images (``oned.resources.usage.simulation``).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 

@@ -1,7 +1,5 @@
 """Executes the commands of hooks: in a thread of this server, or over SSH."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from base64 import b64decode, b64encode

@@ -1,15 +1,13 @@
 """The interface between the server and the drivers that act on hosts."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Hashable, Mapping
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from oned.agent.protocol import Order, Query, Report, Result, Token
 from oned.agent.protocol.wire import Successor
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 
-StoredKeys: TypeAlias = Callable[[], Mapping[str, str] | None]
+type StoredKeys = Callable[[], Mapping[str, str] | None]
 """Returns the zone's SSH host keys by name, or None below the zone level that stores them."""
 
 

@@ -7,8 +7,6 @@ A *delayed* VM becomes due after ``DELAY_SECONDS``. A VM *on hold* waits until a
 compared its database with its hosts.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice, takewhile

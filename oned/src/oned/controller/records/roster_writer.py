@@ -3,8 +3,6 @@
 A host is asked once in each term, and again when the list changes. An idle zone sends nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 
@@ -82,7 +80,7 @@ class RosterWriter:
             self._is_outdated.clear()
             try:
                 self._distribute()
-            except (Failure, envelope.TooLarge):  # The VMs' records report a missing key.
+            except Failure, envelope.TooLarge:  # The VMs' records report a missing key.
                 await asyncio.sleep(RETRY_SECONDS[0])
                 self.wake()
 

@@ -4,8 +4,6 @@ A VM record's site is normally beside the disks. A *record deposit* is the reque
 record. The *agenda* lists the VMs whose records are due.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from contextlib import suppress
@@ -16,9 +14,9 @@ from itertools import count, islice
 import msgspec
 import structlog
 
-from oned.advice import RUN_FSCK, here
 from oned.agent.protocol import Order, Result
 from oned.agent.protocol.records import Deposit, WriteRecords, Written
+from oned.base.advice import RUN_FSCK, here
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.links import Links
 from oned.controller.records.agenda import Agenda

@@ -3,20 +3,19 @@
 A join token has the addresses of the federation's master, and the fingerprint of its certificate.
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 import aiohttp
 import msgspec
 
-from oned.background import Supervisor
+from oned.base.background import Supervisor
+from oned.base.printable import printable
 from oned.federation.port import wire
 from oned.model.calls.failures import Code, Failure, action_error
 from oned.model.calls.replies import received_over_http
@@ -41,9 +40,6 @@ from oned.model.federation.messages import (
 from oned.model.federation.successions import Successions
 from oned.net.pki import date_trouble
 from oned.net.resolver import ServerResolver
-from oned.printable import printable
-
-T = TypeVar("T")
 
 CONNECT_SECONDS = 3.0
 INTRODUCTION_SECONDS = 1.5
@@ -149,7 +145,7 @@ class ZoneLink:
         try:
             answer = await _exchange(self._session, address, wire.CALL, self._mutual, body)
             reply: Reply = _decode(answer, Reply)
-        except (LinkError, asyncio.CancelledError):  # cancelled at the caller's deadline
+        except LinkError, asyncio.CancelledError:  # cancelled at the caller's deadline
             if self._leader == address:
                 self._leader = None
             raise
@@ -230,7 +226,7 @@ async def apply(session: aiohttp.ClientSession, token: Token, sent: Question) ->
     return answer
 
 
-async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -> tuple[str, T]:
+async def _first[T](addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -> tuple[str, T]:
     """Run ``ask`` on all addresses concurrently, and return the first success's address and result.
 
     If all fail, it raises ``LinkError`` with all reasons, or ``Untrusted`` if any attempt did.
@@ -286,7 +282,7 @@ async def _exchange(
         raise Untrusted(f"{address}: {date_trouble(error) or _FOREIGN}") from None
     except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
         raise LinkError(f"{address}: {_cause(error)}", may_have_run=False) from None
-    except (aiohttp.ClientError, OSError):
+    except aiohttp.ClientError, OSError:
         raise LinkError(f"{address}: the connection was lost", may_have_run=True) from None
     if is_ok and answer is not None:
         return answer

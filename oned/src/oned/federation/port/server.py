@@ -1,7 +1,5 @@
 """The HTTPS server for other zones' requests. A zone is identified by its TLS certificate."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
@@ -10,7 +8,7 @@ from typing import Any
 import msgspec
 from aiohttp import web
 
-from oned.errors import OutcomeUnknown, ProposalError
+from oned.base.errors import OutcomeUnknown, ProposalError
 from oned.federation.port import wire
 from oned.model.calls.failures import Failure
 from oned.model.calls.replies import failure_headers
@@ -192,7 +190,7 @@ async def _read(request: web.BaseRequest, kind: Any, limit: int) -> Any:
         if body is None:
             raise web.HTTPRequestEntityTooLarge(limit, text=f"a request has {limit} bytes at most")
         return msgspec.msgpack.decode(body, type=kind)
-    except (TimeoutError, ConnectionError):
+    except TimeoutError, ConnectionError:
         raise web.HTTPRequestTimeout from None
     except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
         raise web.HTTPBadRequest(text=f"the request is not understood: {error}") from None

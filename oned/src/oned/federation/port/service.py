@@ -1,7 +1,5 @@
 """Connects a ``Federation`` to the network. Only the leader of a federated zone listens."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -11,8 +9,8 @@ from typing import Any
 import aiohttp
 import structlog
 
-from oned.background import Supervisor
-from oned.errors import OnedError, describe
+from oned.base.background import Supervisor
+from oned.base.errors import OnedError, describe
 from oned.federation import Federation, joins
 from oned.federation.port import client
 from oned.federation.port.server import Server

@@ -4,8 +4,6 @@ Bodies are MessagePack, and errors are plain text. A ``chain`` is this zone's ce
 PEM.
 """
 
-from __future__ import annotations
-
 import hashlib
 import ssl
 from collections.abc import Iterable

@@ -5,8 +5,6 @@ server has *asked* about, come first. A slow background *login sweep* tries all 
 are monotonic, and ``NEVER`` lies in the past, so an attempt due then is due immediately.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ arrived. So the order of attempts on different servers is known without comparin
 they take turns of ``turn_seconds``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -5,8 +5,6 @@ answers. A server asks about the hosts at which its own logins fail, and about t
 to fence (power off).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import NamedTuple

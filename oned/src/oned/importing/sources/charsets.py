@@ -4,8 +4,6 @@ OpenNebula writes UTF-8 through a connection in the database's character set. So
 holds UTF-8, which a dump in UTF-8 has encoded a second time.
 """
 
-from __future__ import annotations
-
 import codecs
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ No statement is executed. CREATE TABLE gives the order of the columns, and INSER
 Statements that hold no data are skipped, and any other is refused.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 

@@ -1,7 +1,5 @@
 """Recognizes a file by its content, and reads it as a database or as a dump."""
 
-from __future__ import annotations
-
 import bz2
 import codecs
 import gzip

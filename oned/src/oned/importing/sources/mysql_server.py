@@ -1,7 +1,5 @@
 """Reads a database from a MySQL or MariaDB server, in one read-only transaction."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -80,6 +78,7 @@ class Server:
             raise SourceError(f"there is no file {self.ca}")
         if self.ca:
             client_context(self.ca)  # Unlike PyMySQL's, its error names the file and the cause.
+        secured: dict[str, Any] = tls | {"ssl_ca": self.ca} if self.ca else {}
         return pymysql.connect(
             host=self.host,
             port=self.port or PORT,
@@ -94,7 +93,7 @@ class Server:
             write_timeout=ANSWER_SECONDS,
             cursorclass=SSCursor,
             program_name="onedb",
-            **(tls | {"ssl_ca": self.ca} if self.ca else {}),
+            **secured,
         )
 
 

@@ -4,8 +4,6 @@ The original is never opened as a database. That would lock out a daemon that st
 create files beside one that has a write-ahead log.
 """
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from contextlib import closing

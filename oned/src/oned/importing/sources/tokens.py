@@ -1,7 +1,5 @@
 """Splits an SQL dump into tokens, with memory for one token at a time."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

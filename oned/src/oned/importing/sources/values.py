@@ -1,15 +1,12 @@
 """Parses the rows of an INSERT. Only the literals that dump programs write are understood."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Container
-from typing import TypeAlias
 
 from oned.importing.sources.tokens import END, TOKEN_BYTES_MAX, Tokens
 from oned.importing.staging import SourceError
 
-Literal: TypeAlias = bytes | int | None
+type Literal = bytes | int | None
 
 COLUMNS_MAX = 4096
 _DEPTH_MAX = 8
@@ -83,7 +80,7 @@ def _other(tokens: Tokens, token: bytes, depth: int) -> Literal:
             return bytes.fromhex(word[2:].removesuffix(b"'").decode())
         if word in _FUNCTIONS and depth < _DEPTH_MAX:
             return _FUNCTIONS[word](*_arguments(tokens, depth + 1))
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         pass
     raise unexpected(tokens.next() and token, "a number, a text or NULL")
 

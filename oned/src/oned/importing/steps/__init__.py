@@ -8,8 +8,6 @@ hosts and images, take two: ``read`` keeps them in memory, and ``store`` writes 
 VMs, begin with ``vms`` and ``single_vm``.
 """
 
-from __future__ import annotations
-
 from oned.importing.settings import Place
 from oned.importing.steps import (
     accounts,

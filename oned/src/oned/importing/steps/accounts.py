@@ -1,7 +1,5 @@
 """Imports OpenNebula's users, groups, ACL rules and VDCs. Problems go to the import's report."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from oned.importing import bodies

@@ -1,7 +1,5 @@
 """Imports backup jobs, and the backups of each VM. The files stay where OpenNebula wrote them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 

@@ -1,8 +1,6 @@
 """Imports OpenNebula's documents, VM templates and network templates."""
 
-from __future__ import annotations
-
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.importing import service_documents
 from oned.importing.bodies import Element
 from oned.importing.steps import networks, vm_attributes
@@ -23,7 +21,7 @@ def convert(space: Workspace) -> None:
         """Upgrade a document's JSON and store it. If the upgrade fails, report that and keep it."""
         try:
             service_documents.upgrade(document, space.version)
-        except (LookupError, ValueError, TypeError, AttributeError, RecursionError, TemplateError):
+        except LookupError, ValueError, TypeError, AttributeError, RecursionError, TemplateError:
             problem = "Its JSON cannot be converted to the format of 7.4, and is kept as it is"
             space.note(document, problem, "Check it with the service that it belongs to.")
         space.store(document)

@@ -3,8 +3,6 @@
 A history record describes one *stay* on a host. OpenNebula may embed a copy of the VM in it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import fields
 from itertools import pairwise
@@ -26,7 +24,7 @@ from oned.template import Template
 
 _SINCE_7 = {"PLAN_ID": "-2", "ACTION_ID": "-1"}
 _FIELDS = [
-    (it.name, it.name.upper(), int if it.type == "int" else str) for it in fields(HistoryRecord)
+    (it.name, it.name.upper(), int if it.type is int else str) for it in fields(HistoryRecord)
 ]
 _OF_VM = {
     **dict.fromkeys(("UID", "GID", "STATE", "LCM_STATE", "STIME", "ETIME"), int),

@@ -1,7 +1,5 @@
 """Imports hooks and their execution log. No hook runs before the zone is activated."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace
@@ -47,7 +45,7 @@ def convert(space: Workspace) -> None:
         for _, execution, body in space.staging.rows(LOG.name, hook.oid):
             try:
                 space.insert(LOG, [_record(hook.oid, execution, body)])
-            except (LookupError, ValueError):
+            except LookupError, ValueError:
                 problem = f"Its log record {execution} cannot be read, and is left out"
                 space.report(Severity.NOTE, hook, problem, NO_ACTION)
 

@@ -1,7 +1,5 @@
 """Imports OpenNebula's hosts and clusters. A host's usage is recomputed from its VMs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 An address is identified by its index in an address range. Addresses on hold stay on hold.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 

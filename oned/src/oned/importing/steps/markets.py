@@ -1,7 +1,5 @@
 """Imports marketplaces and their apps. No site is contacted."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from oned.config.settings import ALWAYS_ENCRYPTED

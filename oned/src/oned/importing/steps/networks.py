@@ -1,7 +1,5 @@
 """Imports virtual networks and security groups. Unsupported ones are reported, and read-only."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.importing import bodies

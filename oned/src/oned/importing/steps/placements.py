@@ -4,8 +4,6 @@
 objects.
 """
 
-from __future__ import annotations
-
 from oned.importing import bodies
 from oned.importing.steps import hosts
 from oned.importing.steps.vm_uses import Uses

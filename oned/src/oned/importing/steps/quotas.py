@@ -1,7 +1,5 @@
 """Imports quotas. Limits are kept, and usage is recomputed from the imported objects."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from decimal import Decimal
 

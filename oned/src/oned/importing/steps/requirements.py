@@ -4,8 +4,6 @@ OpenNebula's monitoring scripts (probes) do not run here. The database does not 
 or an administrator has set an attribute, so both kinds are reported.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Imports virtual routers and VM groups. Their lists of VMs are rebuilt from the VMs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.importing import bodies

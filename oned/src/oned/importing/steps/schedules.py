@@ -1,9 +1,6 @@
 """Imports scheduled actions. None runs before the zone is activated."""
 
-from __future__ import annotations
-
 from collections import defaultdict
-from typing import TypeAlias
 
 from oned.importing import bodies
 from oned.importing.workspace import Workspace
@@ -13,7 +10,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import reading
 from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 
-Actions: TypeAlias = dict[tuple[str, int], list[ScheduledAction]]
+type Actions = dict[tuple[str, int], list[ScheduledAction]]
 """Scheduled actions by the type and ID of their VM or backup job."""
 
 _KIND = "SCHED_ACTION"

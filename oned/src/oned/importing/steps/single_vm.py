@@ -4,8 +4,6 @@
 VM that cannot be managed here is reported as unsupported, and made read-only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import starmap, zip_longest
 from typing import NamedTuple

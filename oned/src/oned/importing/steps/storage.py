@@ -1,7 +1,5 @@
 """Imports datastores and images. Unsupported ones are reported, and made read-only."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import replace

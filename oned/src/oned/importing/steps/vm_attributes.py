@@ -5,8 +5,6 @@ checked separately, so that thousands of VMs can share cached results. An *impor
 validation error or warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple

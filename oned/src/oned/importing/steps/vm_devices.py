@@ -3,8 +3,6 @@
 A NIC's own settings are those in which it overrides its link.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from oned.config.restricted import BANDWIDTH_LIMITS

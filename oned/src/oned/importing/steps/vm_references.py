@@ -6,8 +6,6 @@ Rows go to a ``Draft``, which is written with the VM. Claims on other objects go
 the caller applies afterwards.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The input of one VM's conversion, and its claims on other objects."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Imports all VMs, in several processes if there are many, and records the resources they use."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

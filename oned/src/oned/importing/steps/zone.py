@@ -4,8 +4,6 @@ An imported zone is marked as inactive: it sends nothing to its hosts until it i
 ``place`` is the zone's ID and federation role, from the old oned.conf.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from urllib.parse import urlsplit

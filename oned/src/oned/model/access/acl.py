@@ -5,8 +5,6 @@ of one or more object types, and ``rights`` is a sum of ``Right``. Rules are eva
 ``oned.model.access.rules`` and validated in ``oned.model.access.acl_validation``.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import IntFlag
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Validates an access rule, with OpenNebula's messages (``src/acl/AclRule.cc``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.model.access.acl import (

@@ -1,7 +1,5 @@
 """The identity of a caller, for permissions and ACL rules."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """Rights, the nine permission bits of an object, and locks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntFlag

@@ -1,7 +1,5 @@
 """Evaluates the access rules of a zone, as OpenNebula's ``AclManager::authorize`` does."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cached_property

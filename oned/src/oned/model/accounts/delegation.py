@@ -6,8 +6,6 @@ and permissions are checked first, in ``oned.model.calls``. This module restrict
 every method that changes a user or a group. Group oneadmin is not restricted.
 """
 
-from __future__ import annotations
-
 from oned.model.access.acl import ObjectType, Rule
 from oned.model.access.callers import ONEADMIN, Caller
 from oned.model.access.permissions import Right

@@ -6,8 +6,6 @@ effect in the user's row, together with its ID. So a denial counts once, however
 and every copy of the row tells whether it already has the effect.
 """
 
-from __future__ import annotations
-
 import hashlib
 from typing import NamedTuple
 

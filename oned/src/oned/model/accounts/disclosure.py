@@ -7,8 +7,6 @@ factor is hidden even from the oneadmin group. A session from a token sees only 
 user's longer-lived tokens.
 """
 
-from __future__ import annotations
-
 from oned.model.access.callers import Caller
 from oned.model.accounts.second_factors import SUNSTONE_SECRET_PATHS
 from oned.model.accounts.users import KIND, NEVER, User

@@ -1,7 +1,5 @@
 """Groups: their members and administrators."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import ClassVar
 

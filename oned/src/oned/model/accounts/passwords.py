@@ -8,8 +8,6 @@ Only these parameters, OWASP's minimum, are recognised, so stored text cannot as
 Computing a slow hash blocks for up to 0.1 s: a handler must use ``Call.slow_hashes``.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

@@ -1,7 +1,5 @@
 """The attributes of users and groups that the server reads."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -4,11 +4,9 @@ In a protected zone, passwords have a slow, salted hash, and other credentials a
 ``one_key``. ``onezone protect-credentials`` turns this on, and nothing turns it off.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
-from oned.constants import CREDENTIAL_MIGRATIONS
+from oned.base.constants import CREDENTIAL_MIGRATIONS
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader
 

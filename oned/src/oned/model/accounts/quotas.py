@@ -6,14 +6,12 @@ a list of cluster IDs, or empty for the entire zone. The XML has one section for
 items. A limit of -1 means the default, and -2 unlimited.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
-from typing import NamedTuple, Self, TypeAlias
+from typing import NamedTuple, Self
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.pools import xml
 from oned.model.tables import attributes
 from oned.model.tables.attached import Attached, OfGroup, OfUser
@@ -63,7 +61,7 @@ _CPU = _Limit(types.Number(0, _MOST), "a number such as 2 or 0.5")
 _COUNT = _Limit(types.Integer(0, _MOST), "a whole number").tolerating(_CPU)
 _SIZE = _Limit(types.Size(0, _MOST), "a whole number of MB, a size such as 2G").tolerating(_CPU)
 
-Usage: TypeAlias = dict[tuple[str, str, str], Decimal | int]
+type Usage = dict[tuple[str, str, str], Decimal | int]
 """Amounts by item, key and metric, such as ``{("NETWORK", "3", "LEASES"): 1}``.
 
 The key of ``VM`` is empty for the whole zone, or the id of one cluster.

@@ -5,8 +5,6 @@ sees it; Sunstone keeps one in the user's template. The console's comes first, s
 be enough to write the template.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

@@ -5,8 +5,6 @@ PASSWORD is its SHA-256, and that is the key of the services' tokens: a copy of 
 enough to log in as ``serveradmin``. So storing the password there too reveals nothing more.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 

@@ -7,14 +7,11 @@ Most functions take a text and a function ``hide``. They return the text with ea
 replaced by ``hide(credential)``.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
-from typing import TypeAlias
 
 import msgspec
 
@@ -28,8 +25,8 @@ from oned.model.tables.entry import Row, Value
 from oned.model.tables.table import DECLARED
 from oned.template.user_inputs import UserInput
 
-Hide: TypeAlias = Callable[[str], str]
-_Rule: TypeAlias = Callable[[str, Hide], str]
+type Hide = Callable[[str], str]
+type _Rule = Callable[[str, Hide], str]
 
 MATCHES_MAX = 4096
 """The most passwords that are looked for in one free text, such as a service's description."""

@@ -1,7 +1,5 @@
 """Users: credentials, groups, login tokens."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple

@@ -1,7 +1,5 @@
 """Which VLANs the members of a group may ask for in their networks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -5,8 +5,6 @@ the calls about the group and its objects, and the changes of its users' account
 by the owner and group that it had at the time.
 """
 
-from __future__ import annotations
-
 import json
 from functools import cache
 from typing import Any

@@ -4,15 +4,13 @@ An *audit fact* is a named value of an object: ``facts`` declares them. The limi
 to what grants no right, so padding cannot push a change of rights out of a record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cache, lru_cache, partial
 from typing import Any
 
 from msgspec import Struct
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.access import rules
 from oned.model.audit import facts
 from oned.model.audit.facts import Account, SideTable

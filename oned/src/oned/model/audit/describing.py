@@ -4,8 +4,6 @@ A text gets into a record only if its parameter is listed here. So a new method 
 by default. Answers and the texts of failures never do. ``comparing`` adds what the change does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache

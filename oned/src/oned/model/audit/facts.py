@@ -5,8 +5,6 @@ object's facts come from its own row (``OF_OBJECTS``), and from rows of other ta
 (``SIDE_TABLES``). To record something else, declare it here; no method needs to change.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

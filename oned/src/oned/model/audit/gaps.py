@@ -7,8 +7,6 @@ calls*, such as logins, are not recorded by any server that has it off.
 One row lists the open gaps, so they outlast restarts, failovers and the trimming of the trail.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import msgspec

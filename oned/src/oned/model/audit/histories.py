@@ -6,8 +6,6 @@ no zone writes a million records a second. They stay below 2**53, which every JS
 exactly.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from oned.model.access.callers import SERVER

@@ -1,7 +1,5 @@
 """Limits the records of calls that change nothing, and counts those that are left out."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Remembers which reads of credentials were recorded, so that polling does not flood the trail."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 from oned.model.access.callers import Caller

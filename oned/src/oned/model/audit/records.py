@@ -4,8 +4,6 @@ The table has no index besides its ID, so that a write only appends to it. Recor
 rewritten, and IDs only grow.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Recognizes the audit records that a full trail keeps longest: those of changed rights."""
 
-from __future__ import annotations
-
 import msgspec
 
 from oned.model.audit.records import DECODER, Change

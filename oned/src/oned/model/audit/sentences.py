@@ -3,8 +3,6 @@
 The functions take a record as the API shows it. Their results contain users' text, unescaped.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

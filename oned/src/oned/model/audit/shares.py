@@ -6,13 +6,8 @@ goes to the others. So a flood displaces only its own records, even if a group's
 spreads it over many users.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Mapping
-from typing import TypeVar
-
-K = TypeVar("K")
 
 Share = tuple[int, int, int]
 """A record's group, caller and ``is_note``."""
@@ -32,7 +27,7 @@ def excess(used: Mapping[Share, int], room: int) -> Counter[Share]:
     return +surplus
 
 
-def _divide(wanted: Mapping[K, int], room: int) -> dict[K, int]:
+def _divide[K](wanted: Mapping[K, int], room: int) -> dict[K, int]:
     """Divide ``room`` by max-min fairness, and return each key's amount, at most what it wants."""
     granted: dict[K, int] = {}
     for key in sorted(wanted, key=wanted.__getitem__):

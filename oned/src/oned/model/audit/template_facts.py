@@ -4,8 +4,6 @@ This applies to the templates of users, groups, VDCs and security groups. A fact
 full, unless it is wrapped in ``Secret`` or ``Label``.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection

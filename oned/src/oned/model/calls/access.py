@@ -4,8 +4,6 @@ Permissions and ACL rules grant rights; ``oned.model.accounts.delegation`` limit
 groups. The oneadmin group has every right, and only locks restrict it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,14 +4,12 @@ Decisions use no I/O or clock, so they are deterministic. They can be repeated a
 tested without a server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
 
 from oned.agent.protocol import Query, Result
-from oned.clock_offsets import NO_OFFSETS, ClockOffsets
+from oned.base.clock_offsets import NO_OFFSETS, ClockOffsets
 from oned.config import Config
 from oned.fitness.overview import Overview
 from oned.model.access.callers import ONEADMIN, Caller
@@ -37,10 +35,8 @@ if TYPE_CHECKING:
     from oned.model.accounts.passwords import HashInput
     from oned.model.calls.registry import Method
 
-T = TypeVar("T", bound=PoolObject)
-V = TypeVar("V")
 
-Charge: TypeAlias = tuple[int, int, Mapping[tuple[str, str, str], Decimal | int]]
+type Charge = tuple[int, int, Mapping[tuple[str, str, str], Decimal | int]]
 """A user, a group, and the usage that is added to their quotas."""
 
 _REMOVALS = (".delete", "one.vm.recover")
@@ -132,7 +128,7 @@ class Facts(Reader, Protocol):
 class LongWork(Protocol):
     """Keeps the results of ``Call.sliced`` while a decision is repeated."""
 
-    def result(
+    def result[V](
         self, call: Call, key: Hashable, work: Callable[[Call], Steps[V]], *, is_exclusive: bool
     ) -> V:
         """Return the result of the generator ``work``, which is cached under ``key``.
@@ -275,7 +271,7 @@ class Call:
         copy.reveal = self.reveal
         return copy
 
-    def sliced(
+    def sliced[V](
         self, key: Hashable, work: Callable[[Call], Steps[V]], *, is_exclusive: bool = False
     ) -> V:
         """Run a long computation, written as a generator, and return its result.
@@ -347,7 +343,7 @@ class Call:
     def zone_id(self) -> int:
         return self.membership.zone_id
 
-    def load(self, model: type[T], oid: int) -> T:
+    def load[T: PoolObject](self, model: type[T], oid: int) -> T:
         """Load an object by its ID, as a new instance. No right is checked.
 
         Raises:
@@ -358,7 +354,7 @@ class Call:
             raise not_found(model.KIND.word, oid)
         return loaded
 
-    def view(self, model: type[T], oid: int) -> T:
+    def view[T: PoolObject](self, model: type[T], oid: int) -> T:
         """Return an object from the call's cache, loading it if necessary. Do not modify it.
 
         Raises:
@@ -368,7 +364,7 @@ class Call:
             raise not_found(model.KIND.word, oid)
         return cached
 
-    def peek(self, model: type[T], oid: int) -> T | None:
+    def peek[T: PoolObject](self, model: type[T], oid: int) -> T | None:
         """Return an object from the call's cache, loading it if necessary; None if it is missing.
 
         All readers in this call share the object, so do not modify it.
@@ -381,7 +377,9 @@ class Call:
         """Put an unsaved object into the call's cache, so that ``view`` and ``peek`` return it."""
         self._views[type(drafted), drafted.oid] = drafted
 
-    def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
+    def load_authorized[T: PoolObject](
+        self, model: type[T], oid: int, right: Right, *, lock: bool = True
+    ) -> T:
         """Load an object, and check that the caller has ``right`` on it.
 
         ``lock=False`` ignores the object's lock, and a read-only mark left by an import.
@@ -432,7 +430,7 @@ class Call:
         self.ids[table] = oid = last + 1
         return oid
 
-    def own(self, new: T) -> T:
+    def own[T: PoolObject](self, new: T) -> T:
         """Give ``new`` the caller's user, group and umask permissions, and return it."""
         caller = self.caller
         new.uid = caller.uid

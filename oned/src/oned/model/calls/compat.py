@@ -3,8 +3,6 @@
 The texts here are frozen. Do not share them with the code that reports errors.
 """
 
-from __future__ import annotations
-
 import re
 
 from oned.model.calls.reason_codes import ReasonCode

@@ -5,8 +5,6 @@ updates that row in the same entry as the rows that it converts, so the next lea
 backup, resumes at the right place. The last batch deletes the row. A new zone has none.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass

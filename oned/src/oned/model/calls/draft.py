@@ -8,12 +8,10 @@ them.
 A handler that reads a row with a pending change waits for it, and runs again.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Hashable
 from itertools import chain, starmap
-from typing import Any, Self, TypeVar, cast
+from typing import Any, Self, cast
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import not_found
@@ -24,11 +22,7 @@ from oned.model.tables import counters
 from oned.model.tables.entry import Row, Statement, Value
 from oned.model.tables.table import UNREAD, Layout, Table, Write
 
-T = TypeVar("T", bound=PoolObject)
-R = TypeVar("R", bound=Row)
-V = TypeVar("V")
-
-Reaction = Callable[["Draft", T], Steps[None] | None]
+type Reaction[T: PoolObject] = Callable[[Draft, T], Steps[None] | None]
 """A callback for an event. If it edits many objects, it is a generator that yields after each."""
 
 
@@ -38,7 +32,9 @@ class Reactions:
     def __init__(self) -> None:
         self._by_model: dict[type[PoolObject], list[Reaction[Any]]] = {}
 
-    def of(self, model: type[T], *, is_first: bool = False) -> Callable[[Reaction[T]], Reaction[T]]:
+    def of[T: PoolObject](
+        self, model: type[T], *, is_first: bool = False
+    ) -> Callable[[Reaction[T]], Reaction[T]]:
         """Return a decorator that registers a reaction to this event for ``model``.
 
         With ``is_first``, it runs before the others.
@@ -83,7 +79,7 @@ _Derived = tuple[Layout, Callable[[Call, Any], Row | None], Callable[[Any], bool
 _DERIVED: dict[type[PoolObject], list[_Derived]] = {}
 
 
-def derive(
+def derive[T: PoolObject, R: Row](
     model: type[T],
     table: Table[R],
     build: Callable[[Call, T], R | None],
@@ -195,7 +191,7 @@ class Draft:
         """Return the statements that raise the ID counters to the last IDs that the draft used."""
         return [*starmap(counters.raise_to, self._last_ids.items())]
 
-    def edit(self, model: type[T], oid: int) -> T:
+    def edit[T: PoolObject](self, model: type[T], oid: int) -> T:
         """Return an object to modify, the same instance each time. No right is checked.
 
         Raises:
@@ -204,7 +200,7 @@ class Draft:
         edited = self._objects.get((model, oid))
         return self.update(self.call.load(model, oid)) if edited is None else cast("T", edited)
 
-    def update(self, found: T) -> T:
+    def update[T: PoolObject](self, found: T) -> T:
         """Mark a loaded object to be stored at commit, and return it. It may still be modified.
 
         Raises:
@@ -218,7 +214,7 @@ class Draft:
         assert known is found, f"two copies of {kind.word} {found.oid} are modified"
         return found
 
-    def insert(self, new: T) -> T:
+    def insert[T: PoolObject](self, new: T) -> T:
         """Give a new object its ID, add it to the draft, and return it.
 
         It may still be modified.
@@ -229,7 +225,7 @@ class Draft:
         self._set(new.KIND.rows, (new.oid,), None, is_new=True)
         return new
 
-    def reinstate(self, recorded: T) -> T:
+    def reinstate[T: PoolObject](self, recorded: T) -> T:
         """Add an object under its existing ID, replacing any stored or drafted one, and return it.
 
         The ID counter is raised if necessary.
@@ -247,12 +243,12 @@ class Draft:
         self._set(found.KIND.rows, (found.oid,), None)
         self._set_derived(type(found), found.oid, None)
 
-    def get(self, table: Table[R], *key: Value) -> R | None:
+    def get[R: Row](self, table: Table[R], *key: Value) -> R | None:
         """Return the row with this key, taking the draft's writes into account; None if absent."""
         write = self._writes[table].get(key)
         return table.get(self.call.reader, *key) if write is None else cast("R | None", write.after)
 
-    def find(self, table: Table[R], /, **where: Value) -> list[R]:
+    def find[R: Row](self, table: Table[R], /, **where: Value) -> list[R]:
         """Return the rows whose columns equal ``where``, taking the draft's writes into account."""
         stored = table.find(self.call.reader, limit=None, **where)
         writes = self._writes[table]
@@ -266,11 +262,11 @@ class Draft:
         ]
         return sorted([*(row for row in stored if row[:width] not in writes), *written])
 
-    def put(self, table: Table[R], row: R, *, is_new: bool = False) -> None:
+    def put[R: Row](self, table: Table[R], row: R, *, is_new: bool = False) -> None:
         """Insert or replace a row. ``is_new`` saves a read if its key cannot be in use."""
         self._set(table, row[: len(table.key)], row, is_new=is_new)
 
-    def delete(self, table: Table[R], *key: Value) -> None:
+    def delete[R: Row](self, table: Table[R], *key: Value) -> None:
         """Delete a row, if it exists."""
         self._set(table, key, None)
 
@@ -281,7 +277,7 @@ class Draft:
         """
         self._writes[table][key] = Write(table, key, before, after)
 
-    def overwrite(self, table: Table[R], row: R) -> None:
+    def overwrite[R: Row](self, table: Table[R], row: R) -> None:
         """Replace a row that is known to exist, without reading it or waiting for pending
         changes.
         """
@@ -297,7 +293,7 @@ class Draft:
         """
         self._writes[table][prefix] = Write(table, prefix, UNREAD, None)
 
-    def row(self, key: Hashable, read: Callable[[], V], write: Callable[[V], None]) -> V:
+    def row[V](self, key: object, read: Callable[[], V], write: Callable[[V], None]) -> V:
         """Return the mutable value cached under ``key``, which ``read`` loads at the first use.
 
         ``write`` is called with the value when the draft is rendered, and must put it into the

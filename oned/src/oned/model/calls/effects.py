@@ -1,10 +1,7 @@
 """Side effects that a call can request. ``oned.transactions.effects`` runs them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from oned.model.federation.joining import Accounts, Inquiry, Token
 from oned.model.federation.membership import Credentials
@@ -65,6 +62,6 @@ class AcceptClock:
     """Make this server's clock the zone's time."""
 
 
-Effect: TypeAlias = (
+type Effect = (
     TransferLeadership | StepDown | SendSnapshot | AllowRestart | JoinFederation | AcceptClock
 )

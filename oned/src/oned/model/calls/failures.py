@@ -5,15 +5,13 @@ whether to retry, its attribute names the input at fault, and its reason is an e
 for the console.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from enum import IntEnum, StrEnum
 from typing import TYPE_CHECKING
 
-from oned.errors import (
+from oned.base.errors import (
     Busy,
     KeyMissing,
     MembershipPending,
@@ -22,7 +20,7 @@ from oned.errors import (
     Rejected,
     TemplateError,
 )
-from oned.errors import ProposalError as _ProposalError
+from oned.base.errors import ProposalError as _ProposalError
 from oned.model.calls import subjects
 from oned.model.calls.reason_codes import ReasonCode
 

@@ -4,18 +4,12 @@ A ``JsonRows`` is like a dictionary: each value is a row, whose name is a common
 key.
 """
 
-from __future__ import annotations
-
-from typing import Generic, TypeVar
-
 import msgspec
 
 from oned.model.calls.draft import Draft
 from oned.model.tables import attributes, rows
 from oned.model.tables.attributes import Attribute
 from oned.model.tables.entry import Reader
-
-V = TypeVar("V")
 
 _NAMES = rows.loose(
     attributes.TABLE, "SELECT name FROM system_attributes WHERE name BETWEEN ? AND ?"
@@ -25,7 +19,7 @@ _BODIES = rows.loose(
 )
 
 
-class JsonRows(Generic[V]):
+class JsonRows[V]:
     """The rows whose names begin with ``prefix``. Only ``get`` waits for pending changes."""
 
     def __init__(self, prefix: str, value_type: type[V]) -> None:

@@ -5,11 +5,9 @@ the reads are repeated, which takes far less time than the work. If a result dif
 starts again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterable
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from oned.agent.protocol import Query, Result
 from oned.model.access.rules import Rules
@@ -20,8 +18,6 @@ from oned.model.pools.objects import PoolObject
 from oned.model.tables import levels
 from oned.model.tables.entry import Row, Value
 from oned.model.tables.orders import Target
-
-T = TypeVar("T", bound=PoolObject)
 
 _Work = Callable[[Call], Steps[None]]
 
@@ -75,7 +71,7 @@ def _decide(call: Call, work: _Work) -> bool:
     return False
 
 
-def for_each(
+def for_each[T: PoolObject](
     call: Call, model: type[T], oids: Iterable[int], change: Callable[[T], None]
 ) -> Steps[None]:
     """Load each object in ``oids``, skipping missing ones, and pass it to ``change``.
@@ -106,7 +102,7 @@ class _Recorder:
             self._answers[sql, parameters] = self._facts.rows(sql, parameters)
         return self._answers[sql, parameters]
 
-    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row]:
         """Yield the rows of a query, and record them as ``rows`` does."""
         yield from self.rows(sql, parameters)
 

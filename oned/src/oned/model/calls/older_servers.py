@@ -5,8 +5,6 @@ the code that raises failures, whose wording may change. They match from a messa
 later parts may quote a user's text.
 """
 
-from __future__ import annotations
-
 import re
 
 from oned.model.calls.failures import Code, FailureKind

@@ -1,7 +1,5 @@
 """Builds orders: units of work for a host, sent once the log entry that stores them is applied."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Order, Work
 from oned.model.calls.draft import Draft
 from oned.model.pools.objects import PoolObject

@@ -1,7 +1,5 @@
 """Stable names for the errors that code has to recognise, so that none depends on their wording."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from oned.model.tables.levels import Level

@@ -4,18 +4,16 @@ Each resource's module registers its methods here; ``oned.api.dispatcher`` reads
 declaration and knows no method by name. Introspection is answered from the same declarations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 
-Handler: TypeAlias = Callable[..., Any]
+type Handler = Callable[..., Any]
 """``def handler(call, *parameters)``; parameters come typed and complete.
 
 It returns an ``Answer``. A read may instead return a ``lists.Listing``, which is streamed.

@@ -4,8 +4,6 @@ These are a failure's kind, the attribute at fault, and an everyday explanation 
 are headers, because programs that unpack the result array would fail on another element.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from urllib.parse import quote, unquote
 

@@ -5,14 +5,9 @@ If the work does not end within one slice, the handler is aborted with ``Unfinis
 runs the rest with pauses, and runs the handler again, which now finds the result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
-from typing import Generic, TypeAlias, TypeVar
 
-T = TypeVar("T")
-
-Steps: TypeAlias = Generator[int | None, None, T]
+type Steps[T] = Generator[int | None, None, T]
 """Work that yields the cost of each step, in characters of XML. None stands for a whole slice."""
 
 SLICE = 32 * 1024
@@ -28,7 +23,7 @@ UNPARSED = 16
 """So many characters that are only read or searched cost as much as one that is parsed."""
 
 
-class Paced(Generic[T]):
+class Paced[T]:
     """Does the work while it is iterated, and yields whenever a slice is used up.
 
     Attributes:
@@ -63,7 +58,7 @@ class Unfinished(Exception):
         self.rest = rest
 
 
-def at_once(steps: Steps[T]) -> T:
+def at_once[T](steps: Steps[T]) -> T:
     """Run ``steps`` without pauses, which blocks any event loop, and return their result."""
     for _ in (paced := Paced(steps)):
         pass

@@ -4,8 +4,6 @@ Code that refuses a value seldom knows the method. It names an attribute, such a
 ``HOST_ID``, and ``in_call`` finds the parameter, if the method has one for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Protocol
 

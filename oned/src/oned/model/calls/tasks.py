@@ -5,11 +5,9 @@ handle* points to the log line or the row. The call's audit record and its recei
 handles, so nothing is ever matched by time.
 """
 
-from __future__ import annotations
-
 import re
 from enum import IntEnum
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -26,7 +24,7 @@ CAUSE_LENGTH_MAX = 1000
 HANDLES_MAX = 32
 """The most tasks of one call that are followed."""
 
-Handle: TypeAlias = tuple[str, int, int]
+type Handle = tuple[str, int, int]
 """An object's type and ID, and the number of the log line or row with which its task begins."""
 
 UNTRACKED: Handle = ("", 0, 0)

@@ -1,10 +1,8 @@
 """A template argument, parsed once even if the call's handler runs several times."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.calls.failures import from_template
 from oned.template import Template
 from oned.template.text import is_xml

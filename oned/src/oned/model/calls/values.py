@@ -1,11 +1,8 @@
 """The types of parameters and answers, and the fault for a malformed call."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import TypeAlias
 
 
 class FaultCode(IntEnum):
@@ -45,10 +42,10 @@ class Unsupported:
     type: str
 
 
-Value: TypeAlias = "str | int | bool | tuple[Value, ...] | Unsupported"
+type Value = "str | int | bool | tuple[Value, ...] | Unsupported"
 """What a parameter can be; ``Int64`` is among ``int``."""
 
-Answer: TypeAlias = "str | int | bool | Sequence[Answer]"
+type Answer = "str | int | bool | Sequence[Answer]"
 
 
 class Warned(bytes):

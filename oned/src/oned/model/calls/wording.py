@@ -1,7 +1,5 @@
 """Everyday words for sizes, quotas, objects and states, as in a failure's ``reason``."""
 
-from __future__ import annotations
-
 from functools import cache
 
 METRICS = {

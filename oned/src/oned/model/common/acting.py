@@ -1,7 +1,5 @@
 """``AS_UID`` and ``AS_GID``: creates an object for another user or group."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace

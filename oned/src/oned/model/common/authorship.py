@@ -7,11 +7,9 @@ trusted. The table ``AUTHORS`` has a row only for objects where the default is w
 pairs of an attribute's path and its value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
@@ -24,9 +22,7 @@ from oned.model.tables.table import Table
 from oned.template import Template, Value
 from oned.template.types import bare, is_off
 
-T = TypeVar("T", bound=PoolObject)
-
-Values: TypeAlias = set[tuple[str, Value]]
+Values = set[tuple[str, Value]]
 """Pairs of path and value."""
 
 
@@ -45,7 +41,7 @@ def is_of_administrators(found: PoolObject) -> bool:
 
 
 @dataclass(frozen=True)
-class Authorship(Generic[T]):
+class Authorship[T: PoolObject]:
     """The privileged values of one resource.
 
     Attributes:

@@ -6,20 +6,14 @@ values that were accepted earlier. ``old`` selects the faults that are refused i
 the faults that are refused in all others.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TypeVar
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, from_template
 from oned.template import Template, types, warnings
 from oned.template.schema import Fault, InvalidAttribute, Schema, UnsupportedAttribute, refusal
-
-T = TypeVar("T")
-D = TypeVar("D")
 
 Values = Mapping[str, str] | Template
 
@@ -88,7 +82,7 @@ def drop_warnings(template: Template, pattern: str) -> None:
         warn(template, *kept)
 
 
-def required(values: Values, key: str, kind: types.Type[T]) -> T:
+def required[T](values: Values, key: str, kind: types.Type[T]) -> T:
     """Return the value of ``key``, parsed as ``kind``. Raise ``Failure`` if ``kind`` rejects it.
 
     A missing value is parsed as the empty string.
@@ -99,7 +93,7 @@ def required(values: Values, key: str, kind: types.Type[T]) -> T:
         raise _failure(refusal(key, error)) from None
 
 
-def optional(values: Values, key: str, kind: types.Type[T], default: D) -> T | D:
+def optional[T, D](values: Values, key: str, kind: types.Type[T], default: D) -> T | D:
     """Return the value of ``key`` parsed as ``kind``, or ``default`` if it is missing or empty.
 
     Raise ``Failure`` if it is invalid.

@@ -3,8 +3,6 @@
 They are looked up when the object is read, so deleting or renaming their target searches no table.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import islice
 

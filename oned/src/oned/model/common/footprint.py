@@ -1,9 +1,6 @@
 """DOCUMENT_QUOTA: how much of the database the objects of one user or group may fill."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
-from typing import TypeVar
 
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls import long_changes, wording
@@ -34,10 +31,8 @@ _SIZE = (
 REWRITTEN_MAX = 4 << 20
 """Bytes of the objects that one call loads in order to change them all. No entry holds more."""
 
-T = TypeVar("T", bound=PoolObject)
 
-
-def change_all(
+def change_all[T: PoolObject](
     call: Call, model: type[T], oids: Collection[int], change: Callable[[T], None]
 ) -> Steps[None]:
     """Return a generator that loads each existing object in ``oids`` and passes it to ``change``.

@@ -10,13 +10,11 @@ access, so omitting them must revoke it. RESTRICTED_DIRS and KEEP_LAST have safe
 group's views and an image's DEV_PREFIX. Bandwidth limits protect neither access nor data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
+from oned.base.errors import TemplateError
 from oned.config.kinds import HA_POLICY
-from oned.errors import TemplateError
 from oned.model.access.acl import ObjectType
 from oned.model.access.callers import Caller
 from oned.model.accounts import preferences

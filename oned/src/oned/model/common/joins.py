@@ -1,7 +1,5 @@
 """Adds the ID sets that are stored as separate rows, such as an image's VMs, to an object's XML."""
 
-from __future__ import annotations
-
 from oned.model.pools import reference_sets
 from oned.model.pools.objects import Kind, path_in
 from oned.model.pools.reference_sets import ReferenceSet

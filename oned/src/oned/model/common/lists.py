@@ -3,11 +3,9 @@
 A ``Chosen`` is a *selection*: the conditions, order and page of one list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from oned.model.calls import access
 from oned.model.calls.access import Condition
@@ -131,7 +129,7 @@ class Listing:
         yield found[start:]
 
 
-Parts: TypeAlias = Generator[str, None, None]
+type Parts = Generator[str]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,9 +1,6 @@
 """The methods of resources that have an owner: chmod, chown, lock and unlock."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TypeVar
 
 from oned.model.access.permissions import KEEP, LOCK_LEVELS, Lock, Right
 from oned.model.accounts.groups import Group
@@ -20,8 +17,6 @@ from oned.model.pools import objects
 from oned.model.pools.elements import LOCK
 from oned.model.pools.objects import PoolObject
 
-T = TypeVar("T", bound=PoolObject)
-
 CHOWNED = Reactions()
 """An object got another user or group. The table still has the former ones."""
 
@@ -32,7 +27,7 @@ _OTHER_BITS = slice(6, 9)
 _ADMIN_BITS = (2, 5, 8)
 
 
-def _manage(resource: Resource[T]) -> tuple[str]:
+def _manage[T: PoolObject](resource: Resource[T]) -> tuple[str]:
     """Return the ``rights`` argument for registering a method, such as ``("MANAGE IMAGE",)``."""
     return (f"MANAGE {resource.kind.type.name}",)
 
@@ -64,7 +59,7 @@ def set_permissions(call: Call, found: PoolObject, given: Sequence[int]) -> None
         raise internal_error(str(error)) from None
 
 
-def register_chmod(registry: Registry, resource: Resource[T]) -> None:
+def register_chmod[T: PoolObject](registry: Registry, resource: Resource[T]) -> None:
     """Register the method ``one.<noun>.chmod(id, nine bits)``."""
 
     def chmod(call: Call, oid: int, *bits: int) -> int:
@@ -85,7 +80,9 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
     )
 
 
-def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int) -> T:
+def set_owner[T: PoolObject](
+    draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int
+) -> T:
     """Give the object ``oid`` to the user ``uid`` and the group ``gid`` in the draft, and return
     it.
 
@@ -137,7 +134,7 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
     return target
 
 
-def register_chown(registry: Registry, resource: Resource[T]) -> None:
+def register_chown[T: PoolObject](registry: Registry, resource: Resource[T]) -> None:
     """Register the method ``one.<noun>.chown(id, uid, gid)``."""
 
     def chown(call: Call, oid: int, uid: int, gid: int) -> int:
@@ -163,7 +160,7 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
     )
 
 
-def register_lock(registry: Registry, resource: Resource[T]) -> None:
+def register_lock[T: PoolObject](registry: Registry, resource: Resource[T]) -> None:
     """Register the methods ``one.<noun>.lock(id, level, test=false)`` and ``unlock(id)``."""
 
     def lock(call: Call, oid: int, level: int, test: bool) -> int:

@@ -1,13 +1,10 @@
 """Quotas of users and groups: setting and showing them; ``usage`` enforces them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.access.acl import ObjectType
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
@@ -26,8 +23,6 @@ from oned.model.pools import objects
 from oned.model.pools.objects import MODELS, PoolObject
 from oned.model.tables import attributes
 
-T = TypeVar("T", bound=PoolObject)
-
 
 @dataclass(frozen=True, slots=True)
 class Limits:
@@ -45,7 +40,7 @@ class Limits:
 
     def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
         """Return the QUOTAS element that follows each of these users or groups in a list."""
-        return list(map(quotas.wrapped, oids, self._sections(call, oids)))
+        return list(map(quotas.wrapped, oids, self._sections(call, oids), strict=False))
 
     def _sections(self, call: Call, oids: Sequence[int]) -> list[str]:
         """Return the XML of the limits and usage of each of these users or groups.
@@ -83,7 +78,7 @@ class Limits:
         usage_rows.remove(draft, self.holder, oid)
 
 
-def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
+def register[T: PoolObject](registry: Registry, resource: Resource[T], holder: Holder) -> None:
     """Register ``one.<noun>.quota``, and the methods that read and update the default limits."""
     noun = resource.noun
 

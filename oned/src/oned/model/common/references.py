@@ -1,7 +1,5 @@
 """How a DISK names its image and a NIC its network: by id, or by name and owner."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.access.permissions import Right

@@ -4,13 +4,11 @@ The common methods, such as ``info``, ``update`` and ``delete``, are built from 
 supplies data that is stored outside an object's row and shown with it, such as quotas.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
-from typing import Generic, Literal, Protocol, TypeVar
+from typing import Literal, Protocol
 
 from oned.model.access.permissions import Right
 from oned.model.accounts.quotas import Usage
@@ -25,8 +23,6 @@ from oned.model.tables import levels
 from oned.template import Template
 from oned.template.compat import ceiling
 from oned.template.schema import Schema
-
-T = TypeVar("T", bound=PoolObject)
 
 Verb = Literal[
     "info", "list", "filtered_list", "update", "rename", "delete", "chmod", "chown", "lock"
@@ -136,7 +132,7 @@ def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None
 
 
 @dataclass(frozen=True, kw_only=True)
-class Resource(Generic[T]):
+class Resource[T: PoolObject]:
     """One resource of the API.
 
     Attributes:

@@ -3,8 +3,6 @@
 They are named by *attribute paths*: NAME, VECTOR/ITEM, or ``VECTOR/*`` for an entire vector.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache

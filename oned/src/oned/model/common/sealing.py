@@ -5,10 +5,8 @@ the wrong key detects that, and refuses to write values that no other server cou
 are stored encrypted with the current one, so that what they have encrypted stays readable.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
-from typing import NamedTuple, Self, TypeVar
+from typing import NamedTuple, Self
 
 from oned.config.settings import ALWAYS_ENCRYPTED
 from oned.model.accounts import protection
@@ -23,8 +21,6 @@ from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.template import Attribute, Template, Vector
-
-T = TypeVar("T", bound=PoolObject)
 
 _MARK = "ONE_KEY_MARK"
 _MARKED = "one_key"
@@ -139,7 +135,7 @@ def former_keys(cipher: AttributeCipher) -> attributes.Attribute:
     return attributes.Attribute(_FORMER, cipher.seal(" ".join(it.hex() for it in cipher.keys[1:])))
 
 
-def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
+def shown[T: PoolObject](call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
     """Return an object's XML with its secrets encrypted, even those stored before there was a key.
 
     With ``clear``, an administrator gets them decrypted, which is recorded in the audit trail.

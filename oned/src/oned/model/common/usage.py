@@ -1,7 +1,5 @@
 """Counts what users and groups use, and enforces their quotas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.model.access.acl import ObjectType

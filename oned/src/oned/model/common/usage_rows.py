@@ -7,8 +7,6 @@ changes, or by a data migration.
 ``holder`` says whether an ID is a user's or a group's.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

@@ -5,15 +5,12 @@ raising ``Failure``. Those that return ``Steps`` are generators, so that the ser
 work.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from itertools import chain
-from typing import TypeVar
 
 from oned.model.access import rules as access_rules
 from oned.model.access.acl import IN_CLUSTERS
@@ -53,14 +50,12 @@ from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.entry import Row
 from oned.template import Template
 
-T = TypeVar("T", bound=PoolObject)
-
 REPLACE = 0
 APPEND = 1
 DECRYPT = Parameter("decrypt", Type.BOOLEAN, default=False)
 
 
-def register(registry: Registry, resource: Resource[T]) -> None:
+def register[T: PoolObject](registry: Registry, resource: Resource[T]) -> None:
     """Register each common method that ``resource.verbs`` lists, with its default options.
 
     A method that needs other options is registered with its own ``register_…`` function instead.
@@ -85,7 +80,7 @@ def needed(right: Right, kind: Kind) -> tuple[str]:
     return (f"{right.name} {kind.type.name}",)
 
 
-def check_free_name(
+def check_free_name[T: PoolObject](
     call: Call, resource: Resource[T], name: str, *, also_forbidden: str = ""
 ) -> None:
     """Raise ``Failure`` if a new object's name is invalid, or is taken where names must be unique.
@@ -120,7 +115,7 @@ def creating(kind: Kind) -> Iterator[None]:
         raise failure.restated(Code.ALLOCATE, text) from None
 
 
-def register_info(
+def register_info[T: PoolObject](
     registry: Registry, resource: Resource[T], *, where: Where = Where.ANYWHERE
 ) -> None:
     """Register the method ``one.<noun>.info(id, decrypt=false)``."""
@@ -161,7 +156,7 @@ def register_info(
     )
 
 
-def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
+def show_pool[T: PoolObject](call: Call, resource: Resource[T], found: list[Row]) -> str:
     """Return the XML of the (ID, body) rows in ``found``, as the content of a list.
 
     Secrets are encrypted or hidden for the caller, and data from other tables is added. The list's
@@ -175,16 +170,18 @@ def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
     if resource.show_all and oids:
         shown = resource.show_all(call, oids, shown)
     else:
-        shown = list(map(partial(resource.show, call), oids, shown))
+        shown = list(map(partial(resource.show, call), oids, shown, strict=False))
     if kind.relations:
-        shown = list(map(partial(joins.joined, call.reader, kind), oids, shown))
+        shown = list(map(partial(joins.joined, call.reader, kind), oids, shown, strict=False))
     if resource.side_table is not None:
         behind = resource.side_table.in_list(call, oids)
         shown = [part for pair in zip(shown, behind, strict=True) for part in pair]
     return "".join(shown)
 
 
-def listing(call: Call, resource: Resource[T], chosen: Chosen, *, has_parts: bool) -> Listing:
+def listing[T: PoolObject](
+    call: Call, resource: Resource[T], chosen: Chosen, *, has_parts: bool
+) -> Listing:
     """Build the streamed answer that lists the ``chosen`` objects, with data from other tables.
 
     ``has_parts`` says that the client could ask for ranges or pages, so an overlong list may be
@@ -205,7 +202,7 @@ def listing(call: Call, resource: Resource[T], chosen: Chosen, *, has_parts: boo
     return Listing(chosen, show, ending, has_parts, joined if side_table or relations else None)
 
 
-def register_pool_info(registry: Registry, resource: Resource[T]) -> None:
+def register_pool_info[T: PoolObject](registry: Registry, resource: Resource[T]) -> None:
     """Register ``one.<noun>pool.info()``, which lists all objects that the caller may see."""
 
     def pool_info(call: Call) -> Listing:
@@ -219,7 +216,7 @@ def register_pool_info(registry: Registry, resource: Resource[T]) -> None:
     )
 
 
-def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> None:
+def register_filtered_pool_info[T: PoolObject](registry: Registry, resource: Resource[T]) -> None:
     """Register the method ``one.<noun>pool.info(filter, start, end)``: see ``lists.choose``."""
 
     def pool_info(call: Call, flag: int, start: int, end: int) -> Listing:
@@ -235,7 +232,7 @@ def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> No
     )
 
 
-def register_update(
+def register_update[T: PoolObject](
     registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
 ) -> None:
     """Register the method ``one.<noun>.update(id, template, append=0)``.
@@ -318,7 +315,7 @@ def _last_ones(template: Template) -> Template:
     return Template.stored(template.attributes(name)[-1] for name in template.names())
 
 
-def check_restricted(
+def check_restricted[T: PoolObject](
     call: Call, resource: Resource[T], new: Template, *, called: str = "Template"
 ) -> None:
     """Raise ``Failure`` if a non-administrator's template ``new`` has a restricted attribute.
@@ -332,7 +329,7 @@ def check_restricted(
         )
 
 
-def _changed_restricted(
+def _changed_restricted[T: PoolObject](
     call: Call, resource: Resource[T], old: Template, new: Template
 ) -> str | None:
     """Return the path of the first restricted attribute that differs between ``old`` and ``new``.
@@ -381,7 +378,7 @@ def _keep_restricted(paths: tuple[str, ...], new: Template, old: Template) -> No
                 new.add(name, value)
 
 
-def register_rename(
+def register_rename[T: PoolObject](
     registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
 ) -> None:
     """Register the method ``one.<noun>.rename(id, name)``.
@@ -428,7 +425,7 @@ def register_rename(
     )
 
 
-def register_delete(registry: Registry, resource: Resource[T]) -> None:
+def register_delete[T: PoolObject](registry: Registry, resource: Resource[T]) -> None:
     """Register the method ``one.<noun>.delete(id)``."""
 
     def delete(call: Call, oid: int) -> Steps[None]:
@@ -456,7 +453,7 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
     )
 
 
-def remove(draft: Draft, resource: Resource[T], found: T) -> None:
+def remove[T: PoolObject](draft: Draft, resource: Resource[T], found: T) -> None:
     """Delete an object, its ACL rules and its dependent data in the draft. No right is checked.
 
     The ``DELETED`` callbacks run too. A zone that may not change the federation's ACL rules records
@@ -466,7 +463,7 @@ def remove(draft: Draft, resource: Resource[T], found: T) -> None:
         pass
 
 
-def _remove(draft: Draft, resource: Resource[T], found: T) -> Steps[None]:
+def _remove[T: PoolObject](draft: Draft, resource: Resource[T], found: T) -> Steps[None]:
     """Delete an object, its ACL rules and its dependent data in the draft, in steps.
 
     The ``DELETED`` callbacks run too. A zone that may not change the federation's ACL rules records

@@ -4,8 +4,6 @@ The master zone records a job, such as copying or deleting the file. The zone th
 belongs to carries it out.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.federation.membership import LEVEL

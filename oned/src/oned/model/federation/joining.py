@@ -4,17 +4,15 @@ The zone first sends an ``Inquiry``, which is a dry run, and gets an ``Overview`
 It then sends its ``Application``, and gets an ``Admission``.
 """
 
-from __future__ import annotations
-
 import base64
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Self, TypeAlias
+from typing import Self
 
 from msgspec import Struct
 
+from oned.base.constants import FEDERATION_TOKEN_PREFIX
 from oned.config.kinds import HostPorts
-from oned.constants import FEDERATION_TOKEN_PREFIX
 from oned.model.federation.log import Branch
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import Admission, Applicant, LinkError
@@ -166,5 +164,5 @@ class Unsupported(LinkError):
         super().__init__(reason, may_have_run=False)
 
 
-Question: TypeAlias = Inquiry | Application
-Answer: TypeAlias = Overview | Referral | Admission
+type Question = Inquiry | Application
+type Answer = Overview | Referral | Admission

@@ -6,8 +6,6 @@ serve the log. A slave that cannot continue from its cursor copies a snapshot of
 page by page.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Zones identify each other by their certificates. A succession replaces a zone's 
 *expulsion* revokes it.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from enum import StrEnum

@@ -3,14 +3,12 @@
 Each message between members carries its sender's epoch, which names the master.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from msgspec import Struct
 
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from oned.model.access.callers import Caller
 from oned.model.accounts.denials import Denial
 from oned.model.federation.log import Branch, Position, Record, Scan, Version
@@ -24,7 +22,7 @@ MESSAGE_MAX = 32 * 2**20
 CALL_SECONDS = 20.0
 """The longest that a zone waits for a reply. A link needs no deadline of its own."""
 
-Secrets: TypeAlias = dict[str, str]
+type Secrets = dict[str, str]
 """The clear text of each encrypted value in a message. The receiver encrypts it with its key."""
 
 
@@ -189,7 +187,7 @@ class Adopt(_Message, frozen=True, kw_only=True):
     secrets: Secrets = {}
 
 
-Request: TypeAlias = Survey | Probe | Pull | Forward | Cleanup | Deny | Adopt | Leave
+type Request = Survey | Probe | Pull | Forward | Cleanup | Deny | Adopt | Leave
 
 
 class Page(Struct, frozen=True):
@@ -278,7 +276,7 @@ class Adopted(_Message, frozen=True, kw_only=True):
     places: tuple[tuple[int, str], ...]
 
 
-Reply: TypeAlias = Surveyed | Batch | Adopted | UnknownCursor | Done | Failed | OtherEpoch
+type Reply = Surveyed | Batch | Adopted | UnknownCursor | Done | Failed | OtherEpoch
 
 
 class LinkError(OnedError):

@@ -1,7 +1,5 @@
 """Defines which types of objects a federation shares, and which ACL rules refer to an object."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

@@ -3,10 +3,7 @@
 The successions of one zone form a chain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
-from typing import TypeAlias
 
 from msgspec import Struct
 
@@ -27,7 +24,7 @@ class Succession(Struct, frozen=True):
     signature: str
 
 
-Successions: TypeAlias = tuple[Succession, ...]
+type Successions = tuple[Succession, ...]
 """They form chains: a certificate has one successor and one predecessor at most."""
 
 

@@ -4,8 +4,6 @@ A body always decodes to the same values, so no entry is ever outdated. The cach
 nobody else holds, and ``Kind`` builds each object from a copy of them.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections import OrderedDict

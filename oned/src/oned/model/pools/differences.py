@@ -4,8 +4,6 @@ The end of a CDATA section is always followed by markup, whatever users write. S
 begin and end at any such place.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

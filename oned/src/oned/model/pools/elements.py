@@ -4,8 +4,6 @@ The functions that declare an element take the attribute's ``name``, and most ta
 which defaults to the name in capitals.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
@@ -95,7 +93,7 @@ def writer(elements: Sequence[Element]) -> Callable[[object], str]:
     """
     writes = [it.write for it in elements]
     values = attrgetter(*[it.name or "oid" for it in elements])
-    return lambda instance: "".join(map(call, writes, values(instance)))
+    return lambda instance: "".join(map(call, writes, values(instance), strict=False))
 
 
 def number(name: str, tag: str = "", *, column: bool = False) -> Element:

@@ -6,8 +6,6 @@ database can exchange them. Clients send a value back as they were shown it, so 
 be decrypted counts as encrypted. In practice no clear text does so by chance.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import hmac
@@ -18,7 +16,7 @@ from contextlib import suppress
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.padding import PKCS7
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.template import Template, Vector
 from oned.template.attributes import Value, check_value
 
@@ -82,7 +80,7 @@ class AttributeCipher:
         """Decrypt ``value``; None if none of the keys encrypted it."""
         try:
             sealed = base64.b64decode(value, validate=True)
-        except (ValueError, binascii.Error):
+        except ValueError, binascii.Error:
             return None
         if not sealed or len(sealed) % _BLOCK:
             return None

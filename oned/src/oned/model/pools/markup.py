@@ -6,14 +6,11 @@ templates and vectors, so a name alone identifies nothing: ``element_at`` steps 
 elements, whatever they contain.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from html import unescape
-from typing import TypeAlias
 
-Span: TypeAlias = tuple[int, int, int, int]
+type Span = tuple[int, int, int, int]
 """The positions of an element: its start, the start and the end of its content, and its end."""
 
 USUAL_CDATA = r"<!\[CDATA\[([^\]\r]*+)\]\]>"
@@ -162,6 +159,6 @@ def split_vectors(stored: str, name: str, key: str) -> tuple[list[str], list[str
         ``stored`` has any other form.
     """
     *parts, rest = re.split(rf"(\]\]></\w++></{name}>)", stored)
-    vectors = list(map(str.__add__, parts[::2], parts[1::2]))
+    vectors = list(map(str.__add__, parts[::2], parts[1::2], strict=False))
     keys = re.findall(rf"<{key}><!\[CDATA\[(\d+)\]\]></{key}>", stored)
     return (vectors, keys) if not rest and len(vectors) == len(keys) else None

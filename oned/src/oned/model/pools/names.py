@@ -1,7 +1,5 @@
 """Validates the names of objects, and passwords."""
 
-from __future__ import annotations
-
 NAME_LENGTH_MAX = 128
 PASSWORD_LENGTH_MAX = 4096
 """The limit of a session string: nobody could log in with a longer password."""

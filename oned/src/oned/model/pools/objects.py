@@ -4,8 +4,6 @@ A resource is a subclass of ``PoolObject`` with its own attributes, and a ``Kind
 they are stored. Bodies, tables, counters and the statements of a change are made from these.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from functools import cache, cached_property

@@ -32,8 +32,6 @@ If a pattern does not match, for example because a value contains ``]`` or anoth
 nested elements, ``markup`` walks the body instead, with equal results.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache, cached_property
@@ -413,7 +411,7 @@ class BodyFields:
         """
         if match := self._between.match(body):
             root, *gaps = match.groups()
-            return "".join((root, *map(str.__add__, gaps, new), body[match.end() :]))
+            return "".join((root, *map(str.__add__, gaps, new, strict=False), body[match.end() :]))
         for path, replacement in zip(self._paths, new, strict=True):
             body = path.replace(body, replacement)
         return body

@@ -7,8 +7,6 @@ A resource declares ``elements.references(name)`` and a field of type ``Referenc
 writes the rows, and ``oned.model.common.joins`` puts them into the XML that clients get.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, MutableSet, Sequence
 from typing import NamedTuple

@@ -1,18 +1,13 @@
 """Finds objects by content: SQL searches their XML, and a predicate verifies each hit."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
-from typing import TypeVar
 
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
 
-T = TypeVar("T", bound=PoolObject)
 
-
-def matching(
+def matching[T: PoolObject](
     reader: Reader,
     model: type[T],
     stored: str,

@@ -7,8 +7,6 @@ Bodies come from our own tables, so reading one only has to be fast and exact. U
 parsed in ``oned.template`` and ``oned.api.xmlrpc``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

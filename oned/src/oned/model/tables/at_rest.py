@@ -6,8 +6,6 @@ before it enters the log, and decrypts what is read. So other code sees a marker
 missing or lost, or a client has sent one. Such a value must never be accepted as a credential.
 """
 
-from __future__ import annotations
-
 import re
 
 STEM = "oned-sealed"

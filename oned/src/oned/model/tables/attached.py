@@ -3,8 +3,6 @@
 OpenNebula has separate tables for these, so that a change of limits does not write the object.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Rows of ``system_attributes``: named values of the zone."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.tables import rows

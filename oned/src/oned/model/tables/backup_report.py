@@ -1,7 +1,5 @@
 """What the scheduler of the zone's backups, such as the operator, has last reported."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.tables import attributes, zone_history

@@ -1,7 +1,5 @@
 """ID counters: ``pool_control`` has the last ID allocated for each table. None is reused."""
 
-from __future__ import annotations
-
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Statement
 from oned.model.tables.table import Layout

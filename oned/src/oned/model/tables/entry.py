@@ -5,20 +5,18 @@ the leader, no NOW(), no RANDOM(), nothing that depends on the order of rows. Th
 are portable between the databases that we support.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Generator
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, NamedTuple, Protocol, TypeAlias
+from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
-from oned.errors import NewerRelease
+from oned.base.errors import NewerRelease
 
-Value: TypeAlias = str | int | None
-Row: TypeAlias = tuple[Value, ...]
+type Value = str | int | None
+type Row = tuple[Value, ...]
 
 FORMAT = 1
 """Version of the encoding, first element of every encoded change."""
@@ -31,7 +29,7 @@ class Reader(Protocol):
         """All rows of a SELECT with ``?`` parameters."""
         ...
 
-    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row]:
         """Yield the rows of a SELECT one by one, all from the same snapshot.
 
         Close it when you are done: the database keeps the snapshot until then.

@@ -3,8 +3,6 @@
 These are the health problems that would otherwise move leadership to another server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from oned.model.tables import attributes, zone_history

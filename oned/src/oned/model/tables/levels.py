@@ -6,14 +6,12 @@ all members support it. Until then it writes only the formats of the present lev
 calls that need more, so an upgrade can be rolled back.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from enum import IntEnum
 from functools import lru_cache
 
-from oned.constants import LEVEL
+from oned.base.constants import LEVEL
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader, Statement
 

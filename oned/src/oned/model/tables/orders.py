@@ -3,8 +3,6 @@
 An object has at most one open order for each host. The entry that records its result deletes it.
 """
 
-from __future__ import annotations
-
 import json
 from typing import NamedTuple, Self
 
@@ -69,7 +67,7 @@ class OpenOrder(NamedTuple):
             del fields["operation"], fields["step"], fields["host_id"]
         try:
             return Attribute(key, msgspec.json.encode(fields).decode())
-        except (UnicodeEncodeError, TypeError):  # a lone surrogate, or a subclass of ``str``
+        except UnicodeEncodeError, TypeError:  # a lone surrogate, or a subclass of ``str``
             return Attribute(key, json.dumps(fields, separators=(",", ":")))
 
 

@@ -17,8 +17,6 @@ One limit remains: a receiver that has not heard of a removal yet still takes th
 a member, as it must. Only a new CA tells the two apart.
 """
 
-from __future__ import annotations
-
 import hmac
 
 from oned.model.tables import attributes

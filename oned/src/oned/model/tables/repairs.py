@@ -5,11 +5,8 @@ that must not have changed, or adds a difference, which stays right whatever oth
 meanwhile.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
-from typing import TypeAlias
 
 import msgspec
 from msgspec import Struct
@@ -97,7 +94,7 @@ class RaiseCounter(Struct, frozen=True, tag=True):
     last: int
 
 
-Fix: TypeAlias = Put | Delete | Rewrite | SetText | AddNumber | SetMember | AddUsage | RaiseCounter
+type Fix = Put | Delete | Rewrite | SetText | AddNumber | SetMember | AddUsage | RaiseCounter
 
 
 class Repair(Struct, frozen=True):

@@ -4,15 +4,13 @@ The log holds SQL, which people read and any database runs. Code that follows th
 content (accounting, hooks, caches, drivers) gets these values instead, and parses no SQL.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from oned.model.tables.entry import Value
 
-Columns: TypeAlias = Mapping[str, Value]
+type Columns = Mapping[str, Value]
 
 
 class RowChange(NamedTuple):

@@ -6,13 +6,10 @@ values gives the statement. A read and a write conflict if they have a ``Key`` i
 has to parse SQL.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cache
 from operator import itemgetter
-from typing import TypeAlias
 
 from msgspec import Struct
 
@@ -33,7 +30,7 @@ class Key(Struct, frozen=True):
     value: Value | Row = None
 
 
-_Places: TypeAlias = tuple[tuple[str, Callable[[Row], Value | Row]], ...]
+type _Places = tuple[tuple[str, Callable[[Row], Value | Row]], ...]
 
 
 @dataclass(frozen=True, slots=True)

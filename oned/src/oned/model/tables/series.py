@@ -1,7 +1,5 @@
 """Rows that are added to a VM and never changed: its former history records, and its log."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.tables.entry import Reader

@@ -6,16 +6,12 @@ between reads and writes are detected. Methods that return a ``Statement`` do no
 
 # ruff: noqa: S608  # names of tables and columns are constants
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Generic, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Row, Statement, Value
 from oned.model.tables.rows import Form
-
-R = TypeVar("R", bound=Row)
 
 Names = tuple[str, ...]
 
@@ -181,7 +177,7 @@ class Write(NamedTuple):
         return self.table.update(self.after, self.before)
 
 
-class Table(Layout, Generic[R]):
+class Table[R: Row](Layout):
     """A table other than a pool. Write it through ``Draft``; run `make tables` after declaring it.
 
     Args:

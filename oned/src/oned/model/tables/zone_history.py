@@ -7,12 +7,10 @@ Two databases with equal histories are copies of one zone at different moments. 
 server that does not read it.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 
-from oned.constants import OPENNEBULA_VERSION
+from oned.base.constants import OPENNEBULA_VERSION
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Statement
 

@@ -1,7 +1,5 @@
 """A zone's CA: created once, and loaded to issue certificates."""
 
-from __future__ import annotations
-
 import uuid
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
@@ -12,7 +10,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki.files import (
     AUTHORITY_CERTIFICATE,
     AUTHORITY_KEY,

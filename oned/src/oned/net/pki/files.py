@@ -1,7 +1,5 @@
 """The names of certificate and key files, and safe ways to read and write them."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os
@@ -16,7 +14,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned.agent import pem
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 
 AUTHORITY_CERTIFICATE = "ca.crt"
 AUTHORITY_KEY = "ca.key"

@@ -1,7 +1,5 @@
 """Issues certificates for a zone's servers and for the API port."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from datetime import UTC, datetime
@@ -13,8 +11,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from oned.constants import SERVER_NAME
-from oned.errors import PeerError
+from oned.base.constants import SERVER_NAME
+from oned.base.errors import PeerError
 from oned.net.pki.authority import AUTHORITY_DAYS, Authority, key_usage, validity
 from oned.net.pki.files import (
     API_CERTIFICATE,
@@ -174,7 +172,7 @@ def hosts_in(certificate: x509.Certificate) -> tuple[str, ...]:
     """Return the DNS names and IP addresses for which a certificate is valid."""
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (ValueError, x509.ExtensionNotFound):
+    except ValueError, x509.ExtensionNotFound:
         return ()
     addresses = map(str, names.get_values_for_type(x509.IPAddress))
     return (*names.get_values_for_type(x509.DNSName), *addresses)

@@ -3,15 +3,13 @@
 It identifies a server whose certificate has expired, or is from a CA that was replaced.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki.files import PRIVATE, write
 from oned.net.pki.issuing import server_name
 from oned.net.pki.requests import key_fingerprint
@@ -81,7 +79,7 @@ class LatestKeys:
         """Return a server's record, or None if its file is missing, unreadable or damaged."""
         try:
             return msgspec.json.decode(self._path(name).read_bytes(), type=_Latest)
-        except (OSError, msgspec.MsgspecError):
+        except OSError, msgspec.MsgspecError:
             return None
 
     def _path(self, name: str) -> Path:

@@ -1,7 +1,5 @@
 """The identity in a peer certificate, and its verification after a handshake."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -9,7 +7,7 @@ from urllib.parse import quote, unquote, urlsplit
 
 from cryptography import x509
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki.files import load_certificate
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """Certificate signing requests, so that a private key never leaves its machine."""
 
-from __future__ import annotations
-
 import hashlib
 
 from cryptography import x509
@@ -9,7 +7,7 @@ from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 
 
 def create_key() -> ec.EllipticCurvePrivateKey:

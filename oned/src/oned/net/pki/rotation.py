@@ -11,14 +11,12 @@ certificates until the third. If the old key is lost, the new one is ``ca.key`` 
 the file ``waiting`` marks the first stage.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from pathlib import Path
 
 from cryptography.hazmat.primitives import serialization
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki import successions
 from oned.net.pki.authority import WAITING, generate, load_authority, zone_of
 from oned.net.pki.files import (

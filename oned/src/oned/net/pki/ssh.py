@@ -1,7 +1,5 @@
 """The SSH key with which all servers of a zone log in to hosts, and its related files."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -14,7 +12,7 @@ from cryptography.hazmat.primitives.serialization import (
     PublicFormat,
 )
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki.files import PRIVATE, read_file, write
 
 KEY = "id_ed25519"

@@ -3,8 +3,6 @@
 Dates do not matter here: the former CA may have expired.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
@@ -15,7 +13,7 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki.authority import Authority
 from oned.net.pki.files import PUBLIC, read_file, write
 

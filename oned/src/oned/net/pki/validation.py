@@ -1,7 +1,5 @@
 """Loads and validates a server's own certificate, key and CAs."""
 
-from __future__ import annotations
-
 import ssl
 from datetime import UTC, datetime
 from pathlib import Path
@@ -10,8 +8,8 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes
 
-from oned.advice import Advice, here
-from oned.errors import PeerError
+from oned.base.advice import Advice, here
+from oned.base.errors import PeerError
 from oned.manual import cite
 from oned.net.pki.files import load_certificate, load_certificates, load_key
 from oned.net.pki.peer import PeerIdentity, identity
@@ -134,6 +132,6 @@ def has_issued(authority: x509.Certificate, certificate: x509.Certificate) -> bo
     """Whether this CA signed the certificate."""
     try:
         certificate.verify_directly_issued_by(authority)
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return False
     return True

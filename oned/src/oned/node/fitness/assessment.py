@@ -4,8 +4,6 @@ A probe returns findings: impairments, which make the server less fit to lead, a
 are only reported. Its facts are data that it shares with the same probe on other servers.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -16,9 +14,9 @@ from typing import Any
 import msgspec
 import structlog
 
-from oned.advice import Installation
-from oned.background import Retry
-from oned.errors import StorageError
+from oned.base.advice import Installation
+from oned.base.background import Retry
+from oned.base.errors import StorageError
 from oned.fitness import impairments, problems, remedies
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import FACTS_BYTES, Probe

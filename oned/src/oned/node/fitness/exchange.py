@@ -4,8 +4,6 @@ A *fitness report* says how healthy a server is, and so how fit to lead. It also
 recent automatic leadership transfers, so that each leader can limit their rate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Servers send each other their findings in reports.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -14,9 +12,9 @@ from typing import Any
 import msgspec
 import structlog
 
-from oned import background
-from oned.background import Supervisor
-from oned.errors import StorageError
+from oned.base import background
+from oned.base.background import Supervisor
+from oned.base.errors import StorageError
 from oned.fitness import choice, contact, stalls
 from oned.fitness.choice import Attempt, Choice, Rival, Situation
 from oned.fitness.clocks import ZoneClock

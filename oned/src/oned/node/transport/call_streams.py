@@ -5,12 +5,10 @@ while ``WINDOW_BYTES`` are unacknowledged. So however large the calls and howeve
 a heartbeat waits behind at most that much call data and one more chunk.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.node.transport.codec import CallAck, CallChunk, Frame
 
 CHUNK_BYTES = 8 << 10

@@ -4,14 +4,12 @@ Only these schemas are decoded, so a frame cannot carry code or unexpected types
 limited before it is read.
 """
 
-from __future__ import annotations
-
 from dataclasses import astuple, dataclass, field
-from typing import TypeAlias, get_type_hints
+from typing import get_type_hints
 
 import msgspec
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.fitness.reports import FitnessReport
 from oned.raft.messages import (
     AppendReply,
@@ -62,7 +60,7 @@ FRAME_BYTES = 64 << 20
 """The largest frame: a batch of entries, or one entry as large as the largest XML-RPC message."""
 
 
-Position: TypeAlias = tuple[Term, Index]
+type Position = tuple[Term, Index]
 """A term and a log index."""
 
 
@@ -112,7 +110,7 @@ class Hello:
         remembers: the sender's record of the receiver.
         proofs: proofs of the sender's membership, for a receiver that does not list it: see
             ``oned.model.tables.recognition``. May be empty.
-        addresses: both ends' addresses according to the sender: see ``oned.node.whereabouts``.
+        addresses: both ends' addresses according to the sender (``oned.node.address_conflicts``).
     """
 
     protocol: int
@@ -208,7 +206,7 @@ class CallCancel:
     number: int
 
 
-Frame: TypeAlias = (
+type Frame = (
     Hello
     | Adopt
     | DigestRequest

@@ -1,7 +1,5 @@
 """One connection to one peer: authenticated by its certificate, bounded in both directions."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import deque
@@ -9,8 +7,8 @@ from collections import deque
 import aiohttp
 from aiohttp import web
 
-from oned.background import Supervisor
-from oned.errors import PeerError
+from oned.base.background import Supervisor
+from oned.base.errors import PeerError
 from oned.net import tcp
 from oned.node.transport import codec
 from oned.node.transport.codec import Frame, Hello, Remembered
@@ -36,7 +34,7 @@ class Link:
         remembered: the highest position that the peer promised before sending the next frame, that
             is, on this connection or before it was opened. Other connections may be ahead.
         refused: why the peer's messages are ignored (see ``oned.node.lineage``), or "".
-        is_located: both ends have agreed on their addresses (see ``oned.node.whereabouts``).
+        is_located: both ends have agreed on their addresses (see ``oned.node.address_conflicts``).
     """
 
     def __init__(self, name: str, socket: WebSocket, remembered: Remembered | None = None) -> None:

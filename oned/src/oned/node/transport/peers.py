@@ -4,8 +4,6 @@ Losing a frame is normal, and raises no error in the node. A peer is identified 
 certificate. The node decides which server ID that name may use.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno
@@ -20,9 +18,9 @@ import structlog
 from aiohttp import web
 
 from oned.agent.backoff import Backoff
-from oned.background import Supervisor
-from oned.clock_and_rng import SYSTEM, Sources
-from oned.errors import PeerError, describe
+from oned.base.background import Supervisor
+from oned.base.clock_and_rng import SYSTEM, Sources
+from oned.base.errors import PeerError, describe
 from oned.net import pki, tls
 from oned.net.listener import Listener
 from oned.net.pki.validation import reissue_advice

@@ -8,8 +8,6 @@ All times are the kernel's, so a follower that wakes late does not mistake its o
 silence. A wrong verdict costs a pre-vote, which the servers that hear the leader ignore.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -22,10 +20,10 @@ KNOCKS = 6
 LATE_SHARE = 0.05
 """The share of the election timeout by which a heartbeat must be late before the first knock."""
 
-PATIENCE_SHARE = 0.15
+MAX_WAIT_SHARE = 0.15
 """The share of the election timeout that the knocks take at least."""
 
-PATIENCE_SECONDS_MIN = 0.1
+MAX_WAIT_SECONDS_MIN = 0.1
 """Linux delays an acknowledgement by up to 40 ms even on the fastest network."""
 
 PAUSE_SECONDS_MIN = 0.005
@@ -61,10 +59,10 @@ def overdue_seconds(options: Options) -> float:
     return options.heartbeat + LATE_SHARE * options.election_timeout
 
 
-def patience_seconds(options: Options, connections: Sequence[TcpState]) -> float:
+def max_wait_seconds(options: Options, connections: Sequence[TcpState]) -> float:
     """How long knocks must go unanswered: 0.15 s by default, and longer on a slow network."""
     slowest = max((each.answer_seconds for each in connections), default=0.0)
-    return max(PATIENCE_SECONDS_MIN, PATIENCE_SHARE * options.election_timeout, slowest)
+    return max(MAX_WAIT_SECONDS_MIN, MAX_WAIT_SHARE * options.election_timeout, slowest)
 
 
 def judge(
@@ -82,10 +80,10 @@ def judge(
     received = sum(each.received for each in connections)
     if suspicion is None or suspicion.received != received:
         suspicion = Suspicion(received, silence, knocks=0)
-    patience = patience_seconds(options, connections)
+    max_wait = max_wait_seconds(options, connections)
     if suspicion.knocks < KNOCKS:
         knocked = Suspicion(received, suspicion.since, suspicion.knocks + 1)
-        return Verdict(patience / KNOCKS, knocked, knock=True)
-    if (left := suspicion.since + patience - silence) > 0:
+        return Verdict(max_wait / KNOCKS, knocked, knock=True)
+    if (left := suspicion.since + max_wait - silence) > 0:
         return Verdict(max(left, PAUSE_SECONDS_MIN), suspicion)
     return Verdict(overdue, is_gone=any(each.is_owed for each in connections))

@@ -1,7 +1,5 @@
 """Snapshots between peers, over HTTP: a stream that breaks resumes where it stopped."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import suppress
@@ -11,7 +9,7 @@ from typing import Protocol
 import aiohttp
 from aiohttp import web
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 
 BLOCK = 128 << 10
 BYTES_A_SECOND = 48 << 20

@@ -1,7 +1,5 @@
 """Adapts aiohttp's connections to the peer port: authentication, and freeing memory early."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from typing import Any
@@ -9,7 +7,7 @@ from typing import Any
 import aiohttp
 from aiohttp import web
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net import pki, tls
 from oned.net.resolver import ServerResolver
 

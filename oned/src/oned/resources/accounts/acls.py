@@ -1,7 +1,5 @@
 """``one.acl.*``: the access rules, which only oneadmin's group may manage."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from oned.model.access import acl, acl_validation, rules

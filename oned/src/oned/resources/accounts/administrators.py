@@ -1,7 +1,5 @@
 """Appoints and removes the administrators of a group, who manage its users and their objects."""
 
-from __future__ import annotations
-
 from oned.model.access import rules
 from oned.model.access.acl import ALL, GROUP, INDIVIDUAL, ObjectType, Rule
 from oned.model.access.permissions import Right

@@ -8,8 +8,6 @@ With STRICT_TOKEN_EXPIRY, the same holds for a session from an expiring token, w
 it obtains no credential of its user that would still work after the token has expired.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.accounts import delegation

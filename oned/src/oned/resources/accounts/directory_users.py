@@ -4,8 +4,6 @@ An ``Account`` is the desired state of a user according to the directory: the gr
 should belong to, and those that the user should administer.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import NamedTuple

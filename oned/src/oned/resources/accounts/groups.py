@@ -1,13 +1,11 @@
 """Groups, their quotas, and the VLANs that their members may ask for."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from oned.constants import GROUP_CREATES, GROUP_VIEWS
-from oned.errors import TemplateError
+from oned.base.constants import GROUP_CREATES, GROUP_VIEWS
+from oned.base.errors import TemplateError
 from oned.model.access import acl
 from oned.model.access.permissions import Right
 from oned.model.accounts import preferences, vlans

@@ -4,8 +4,6 @@ In a federation, a slave zone forwards ``one.user.login`` to the master zone. ``
 limits the tokens that expiring tokens, and users of LDAP and OpenID Connect, can create.
 """
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.accounts import denials, disclosure, second_factors, users
 from oned.model.accounts.users import LoginToken, User

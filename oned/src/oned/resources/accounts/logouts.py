@@ -3,8 +3,6 @@
 A login is a signed ticket (``oned.api.logins.tickets``): only its end is stored.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

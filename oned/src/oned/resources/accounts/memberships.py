@@ -1,7 +1,5 @@
 """Changes the primary and secondary groups of a user."""
 
-from __future__ import annotations
-
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import preferences

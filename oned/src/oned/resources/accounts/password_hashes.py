@@ -7,8 +7,6 @@ A function that needs a hash may abort the handler, which runs again once the se
 the hash in a thread: see ``Call.slow_hashes``.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Iterable
 

@@ -7,8 +7,6 @@ Only one request may complete a login attempt. That use is stored as a receipt: 
 of the user, with an integer result.
 """
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from urllib.parse import quote

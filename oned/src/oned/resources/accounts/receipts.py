@@ -5,8 +5,6 @@ the log entry of the call's own change, so a zone has both or neither. The *hori
 to which a user's old receipts have been dropped.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from dataclasses import replace

@@ -6,8 +6,6 @@ shared rows stores a denial: a revocation that applies locally until the master 
 (``oned.model.accounts.denials``).
 """
 
-from __future__ import annotations
-
 import hashlib
 
 from oned.model.access.callers import SERVER

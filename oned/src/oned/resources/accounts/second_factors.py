@@ -5,13 +5,11 @@ but not the federation's master. The master also records the last code if it can
 alone consumes recovery codes.
 """
 
-from __future__ import annotations
-
 import re
 from enum import IntEnum
 from typing import NamedTuple
 
-from oned.advice import Advice, here
+from oned.base.advice import Advice, here
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.accounts import second_factors as factors

@@ -1,7 +1,5 @@
 """Gives administrators the credentials with which OpenNebula's services log in."""
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.accounts import services, users
 from oned.model.accounts.users import User

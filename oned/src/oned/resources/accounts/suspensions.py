@@ -5,8 +5,6 @@ administrator's lockout, a suspension ends at the next login that the provider a
 cannot change the federation's users stores it as a denial (``oned.model.accounts.denials``).
 """
 
-from __future__ import annotations
-
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.accounts import denials
 from oned.model.accounts.denials import ACCOUNT, PROVIDER, Denial

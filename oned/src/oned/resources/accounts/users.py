@@ -1,7 +1,5 @@
 """``one.user.*``: creates users, and changes their credentials."""
 
-from __future__ import annotations
-
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import denials, disclosure, passwords, preferences

@@ -8,8 +8,6 @@ To *release* an image is to remove the app from its APP_CLONES, so that the copy
 changes to the image.
 """
 
-from __future__ import annotations
-
 from posixpath import basename
 
 from oned.agent.protocol import Location, Result, Work

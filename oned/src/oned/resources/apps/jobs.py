@@ -6,8 +6,6 @@ job is gone. A random *job ticket* tells an app's successive jobs apart. Each st
 that follows from stored rows, so any leader can continue, whichever zone is the master by then.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.calls.call import Call

@@ -4,8 +4,6 @@ In a federation they run in the master zone. A slave zone first checks its own i
 and sends the result along as ``prepared``.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from oned.model.access.permissions import Right

@@ -1,7 +1,5 @@
 """The API methods of backup jobs, ``one.backupjob.*``. A job backs up a list of VMs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.model.access.permissions import Right

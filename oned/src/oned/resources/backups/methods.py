@@ -1,7 +1,5 @@
 """The API methods ``one.vm.backup``, ``one.vm.backupcancel`` and ``one.image.restore``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol.backups import RestoreImage
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call

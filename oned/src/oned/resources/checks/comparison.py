@@ -5,8 +5,6 @@ stamp* is a number that a host reads from a datastore: hosts that share the stor
 one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from oned.agent.protocol.checks import Checked, Identity, Stamp

@@ -4,8 +4,6 @@ The scheduler's own tests tell which samples a host does not get. The domains of
 given to its libvirt, which must accept them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.agent.protocol import versions

@@ -1,7 +1,5 @@
 """The API method ``one.host.check``, which checks a host's setup. OpenNebula does not have it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TypedDict, cast
 

@@ -1,7 +1,5 @@
 """Derives what a network or a datastore requires on a host, for the check of hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

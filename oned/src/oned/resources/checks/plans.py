@@ -6,8 +6,6 @@ The *needs* of a network or datastore are what it requires on a host, such as a 
 directory. A storage host need not be a hypervisor.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import defaultdict
 from hashlib import sha256

@@ -1,7 +1,5 @@
 """The data migrations that encrypt secrets which release 0.1 stored as clear text."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.model.accounts.groups import Group

@@ -4,8 +4,6 @@ They run when the zone reaches level 4 of the stored formats. *Object references
 an object lists, such as the hosts of a cluster.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.model.accounts.groups import Group

@@ -3,8 +3,6 @@
 Up to release 0.5, an account could keep endless tokens when it was linked to its identity provider.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.accounts.users import User

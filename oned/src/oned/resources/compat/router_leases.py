@@ -4,8 +4,6 @@ That release counted a lease for each FLOATING_ONLY NIC of a virtual router's VM
 NIC has no address of its own.
 """
 
-from __future__ import annotations
-
 from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft
 from oned.model.pools import objects

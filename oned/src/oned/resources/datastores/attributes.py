@@ -3,8 +3,6 @@
 ``has_level`` tells whether the zone has reached a given level.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from contextlib import suppress

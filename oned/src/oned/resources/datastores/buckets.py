@@ -1,7 +1,5 @@
 """The settings of a restic datastore with ``RESTIC_BACKEND = S3``."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import urlsplit
 

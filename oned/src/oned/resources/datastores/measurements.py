@@ -1,7 +1,5 @@
 """Builds the query by which a host measures a datastore, and records the answer."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Images store their datastore's name too: their package updates it after a ``rename``.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

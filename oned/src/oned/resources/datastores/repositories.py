@@ -1,7 +1,5 @@
 """Validates the settings of restic and rsync backup datastores, and describes them for hosts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from oned.agent.protocol.repositories import Repository

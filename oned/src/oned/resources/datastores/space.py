@@ -1,7 +1,5 @@
 """Chooses the host that works on a datastore, and checks that a new image fits."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.calls.call import Call

@@ -5,8 +5,6 @@ has reclaimed it. Nothing extends, merges or deletes it meanwhile. ``oned.resour
 writes the rows.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from oned.model.calls.draft import DELETED, Draft

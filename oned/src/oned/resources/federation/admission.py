@@ -5,10 +5,8 @@ application. This module checks the certificate and the password. ``welcoming`` 
 and stores the new member.
 """
 
-from __future__ import annotations
-
-from oned.advice import Advice, here
-from oned.constants import WRONG_MASTER_PASSWORD
+from oned.base.advice import Advice, here
+from oned.base.constants import WRONG_MASTER_PASSWORD
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import protection, users
 from oned.model.accounts.users import User

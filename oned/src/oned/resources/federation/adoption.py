@@ -6,8 +6,6 @@ group, and no membership in the group oneadmin. Its attribute ADOPTED holds an *
 identifies the original account, so that a repeated offer creates no duplicate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
@@ -104,7 +102,7 @@ class _Batch:
                 if candidate.body
                 else None
             )
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             raise wrong_parameter(f"The account {candidate.name} cannot be read") from None
 
     def _find(self, candidate: Candidate, offered: User | Group) -> tuple[str, User | Group | None]:

@@ -6,8 +6,6 @@ Ed25519 signs without randomness, so a seed always yields the same certificate, 
 repeated. A zone's *credentials* are its certificate and its encrypted private key.
 """
 
-from __future__ import annotations
-
 import hashlib
 from datetime import UTC, datetime
 
@@ -102,7 +100,7 @@ def is_valid(text: str) -> bool:
         certificate = x509.load_pem_x509_certificate(text.encode())
         certificate.verify_directly_issued_by(certificate)
         key = certificate.public_key()
-    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.InvalidVersion):
+    except ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.InvalidVersion:
         return False
     is_named = isinstance(key, Ed25519PublicKey) and certificate.subject == _name(key)
     return is_named and certificate.public_bytes(_PEM).decode() == text
@@ -129,6 +127,6 @@ def has_signed(certificate: str, text: bytes, signature: str) -> bool:
     assert isinstance(key, Ed25519PublicKey)
     try:
         key.verify(bytes.fromhex(signature), text)
-    except (ValueError, InvalidSignature):
+    except ValueError, InvalidSignature:
         return False
     return True

@@ -3,8 +3,6 @@
 Only the master can change those rows, so the slave queues a *cleanup* and sends it later.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from oned.model.access import rules

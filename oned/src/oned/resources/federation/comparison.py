@@ -5,8 +5,6 @@ that the master must adopt (create), amend, or reserve an ID for. Two zones have
 if they once had the same shared objects, so that equal IDs may mean the same account.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

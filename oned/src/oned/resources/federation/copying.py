@@ -7,10 +7,7 @@ are stored in one Raft entry.
 ``Rows`` maps a part and a primary key to the new row, or to None for a deletion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -37,8 +34,8 @@ SURPLUS_MAX = 128
 REWOUND_MAX = 256
 _REWOUND_CHARACTERS = 512 * 1024
 
-Place: TypeAlias = tuple[Part, Row]
-Rows: TypeAlias = dict[Place, Row | None]
+type Place = tuple[Part, Row]
+type Rows = dict[Place, Row | None]
 """New values of shared rows, by part and key; None deletes one."""
 
 _SIDE_TABLES = {User: users.RESOURCE.side_table, Group: groups.RESOURCE.side_table}
@@ -254,7 +251,7 @@ def _own_zone(before: Row, sent: Row | None) -> Row:
         return own.row()
     try:
         zone = Zone.parse(str(sent[2]))
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         raise _invalid("an unreadable zone") from None
     zone.oid = own.oid
     zone.servers = own.servers

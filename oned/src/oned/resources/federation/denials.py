@@ -4,8 +4,6 @@ A zone stores and enforces a denial locally, so that it works without the master
 later.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Stores a zone's state when it leaves a federation, so that a later join can detect changes."""
 
-from __future__ import annotations
-
 import hashlib
 
 import msgspec

@@ -3,8 +3,6 @@
 A restored master uses this to review the rows that it takes from a slave.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Each zone stores the digests of expelled certificates in its own ``Membership``,
 rows, and adds those that other zones report. Nothing here removes one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ The result says which slave to copy from, and whether an administrator must deci
 copy is *partial* while it has only some pages of a snapshot.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -4,10 +4,7 @@ Its shared rows are an old copy of the master's, and both zones may have changed
 import. The master's rows win. The first snapshot reports each row that it replaces.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TypeAlias
 
 from oned.model.access import rules
 from oned.model.access.acl import Rule
@@ -22,7 +19,7 @@ from oned.resources.federation.status import LOST_WRITES, LostWrite
 MARK = attributes.Attribute("ONED_IMPORTED_SLAVE", "YES")
 """The import stores this row, and the end of the first snapshot deletes it."""
 
-_Wanted: TypeAlias = Mapping[tuple[Part, Row], Row | None]
+type _Wanted = Mapping[tuple[Part, Row], Row | None]
 
 
 def is_former_slave(reader: Reader) -> bool:

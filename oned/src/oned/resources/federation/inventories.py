@@ -3,11 +3,8 @@
 The built-in objects that every zone starts with, such as oneadmin, are left out.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
-from typing import TypeVar
 
 import msgspec
 
@@ -26,8 +23,6 @@ from oned.resources.accounts.acls import FIRST_RULES
 from oned.resources.accounts.vdcs.grants import GRANTS
 from oned.resources.accounts.vdcs.model import DEFAULT, Vdc
 from oned.resources.markets.model import App, Marketplace
-
-T = TypeVar("T", bound=PoolObject)
 
 ADOPTED = "ADOPTED"
 """The attribute that identifies the original of an account which the master took from a zone."""
@@ -81,12 +76,12 @@ def _take(call: Call) -> Steps[Inventory]:
     return Inventory(groups=groups, users=users, others=others)
 
 
-def _own(reader: Reader, model: type[T]) -> Iterator[T]:
+def _own[T: PoolObject](reader: Reader, model: type[T]) -> Iterator[T]:
     """Iterate over a pool's objects, except the built-in ones."""
     return objects_after(reader, model, _LAST_OF_FIRST[model])
 
 
-def objects_after(reader: Reader, model: type[T], last: int) -> Iterator[T]:
+def objects_after[T: PoolObject](reader: Reader, model: type[T], last: int) -> Iterator[T]:
     """Yield a pool's objects with IDs above ``last`` in order, loading one at a time."""
     table = model.KIND.table
     later = rows.loose(table, f"SELECT oid FROM {table} WHERE oid > ? ORDER BY oid")  # noqa: S608

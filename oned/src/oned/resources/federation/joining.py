@@ -4,8 +4,6 @@ The zone may be new, imported from OpenNebula, or a present or former member. Th
 check the caller's rights.
 """
 
-from __future__ import annotations
-
 from oned.model.audit import records
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

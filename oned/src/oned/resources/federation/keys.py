@@ -3,8 +3,6 @@
 The private key is stored in the zone's ``Membership``, encrypted with the zone's ``one_key``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -1,11 +1,9 @@
 """The API methods of federation, which only the group oneadmin may call."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
-from oned.advice import Advice, here
+from oned.base.advice import Advice, here
 from oned.model import activation, standby
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, unauthorized

@@ -1,7 +1,5 @@
 """The member zones with their roles and lag, for the API and the console."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

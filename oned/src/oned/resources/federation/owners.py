@@ -3,11 +3,8 @@
 An ID may mean one account in this zone, and another in the master.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import islice
-from typing import TypeAlias
 
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -24,7 +21,7 @@ FIRST = (0, 1)
 
 _NAMED_MAX = 10
 
-_Wanted: TypeAlias = Mapping[tuple[Part, Row], Row | None]
+type _Wanted = Mapping[tuple[Part, Row], Row | None]
 
 
 def _local_models() -> list[type[PoolObject]]:

@@ -5,8 +5,6 @@ may lack records also begins a branch, a new history of the shared rows, and ass
 *block*. Each member's *ID slot*, a number, decides which blocks it may use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

@@ -6,8 +6,6 @@ federation's password then replaces it, unless no slave is left or the accounts 
 new ENDPOINT is meant to stay: the zone makes it a shared write later.
 """
 
-from __future__ import annotations
-
 from oned.model import standby
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User

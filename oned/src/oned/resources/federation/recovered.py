@@ -3,8 +3,6 @@
 The records of the calls that made these changes were lost with the master's database.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

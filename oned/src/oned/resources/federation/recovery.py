@@ -6,8 +6,6 @@ administrator may instead *roll back* to the backup's rows. ``Rows`` maps a shar
 and key to the new row, or to None for a deletion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

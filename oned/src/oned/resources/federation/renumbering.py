@@ -7,12 +7,10 @@ owns them.
 
 # ruff: noqa: S608  # names of tables and columns are constants
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -79,7 +77,7 @@ class Move(Struct, frozen=True, kw_only=True):
         return User if self.is_user else Group
 
 
-_Place: TypeAlias = Callable[[Draft, Move], Iterator[tuple[int, int]]]
+type _Place = Callable[[Draft, Move], Iterator[tuple[int, int]]]
 """Rewrites one row in each step, and yields its size and the move's next ``after``."""
 
 

@@ -3,16 +3,14 @@
 These functions do not check the caller's rights.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from oned.advice import RUN_FSCK, here
+from oned.base.advice import RUN_FSCK, here
+from oned.base.constants import CREDENTIAL_MIGRATIONS
 from oned.config.kinds import HostPort
-from oned.constants import CREDENTIAL_MIGRATIONS
 from oned.model import activation
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import PROGRESS

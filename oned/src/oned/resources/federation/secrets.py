@@ -4,8 +4,6 @@ A message has the sender's encrypted values, and their clear text beside them. T
 them under its own key, so no zone gets a key of another.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 

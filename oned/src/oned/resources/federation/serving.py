@@ -4,8 +4,6 @@ A slave pulls the records after its cursor. A snapshot is a copy of all shared r
 ``Scan`` is a position in it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.access.callers import Caller

@@ -1,7 +1,5 @@
 """What the FEDERATION vector of oned.conf means for a zone."""
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from oned.config import Config

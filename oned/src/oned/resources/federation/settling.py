@@ -6,8 +6,6 @@ account and its objects. All this ends before the zone copies its first snapshot
 moves are stored, so the next leader, or a restored backup, continues with them.
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace

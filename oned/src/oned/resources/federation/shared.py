@@ -6,8 +6,6 @@ shared rows.
 
 # ruff: noqa: S608  # names of tables and columns are constants
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property

@@ -4,8 +4,6 @@ A *lost write* is a change of shared rows that this zone had and its new master 
 forced promotion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 The federation level is stored in the epoch, the record of the current master's term.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

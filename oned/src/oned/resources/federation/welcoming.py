@@ -4,13 +4,11 @@ An *applicant* is a zone that asks to join, and an ``Admission`` is the reply to
 do not check the caller's rights: the module ``admission`` checks the password.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 
+from oned.base.errors import TemplateError
 from oned.config.kinds import Endpoint
-from oned.errors import TemplateError
 from oned.fitness.clocks import is_future
 from oned.model import activation
 from oned.model.accounts import protection

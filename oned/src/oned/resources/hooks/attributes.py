@@ -1,7 +1,5 @@
 """Validates a hook's template, and normalizes it as OpenNebula does."""
 
-from __future__ import annotations
-
 from oned.config import Config
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry

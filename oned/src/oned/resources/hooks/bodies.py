@@ -3,8 +3,6 @@
 Subscribers to events do not log in, so secrets are encrypted or removed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 

@@ -4,15 +4,13 @@ The secrets that the call carried are masked or encrypted. ``view`` is a read-on
 rendering objects, and ``entry`` has the statements of the call's change.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
+from oned.base.errors import TemplateError
 from oned.config.settings import ALWAYS_ENCRYPTED
-from oned.errors import TemplateError
 from oned.model.accounts.second_factors import SUNSTONE_SECRET
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, internal_error

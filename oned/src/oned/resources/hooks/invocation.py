@@ -1,7 +1,5 @@
 """Decides how a hook's command is started."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """The execution log: the latest results of each hook."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The API of hooks. No ACL rule can name a hook, so only oneadmin's group has access."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.model.access.permissions import Right

@@ -1,7 +1,5 @@
 """The stored form of a hook."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar
 

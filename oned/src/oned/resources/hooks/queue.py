@@ -4,13 +4,11 @@ The queue is a transactional outbox: a job is stored in the same Raft entry as t
 caused it.
 """
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from typing import NamedTuple, Self, TypeAlias
+from typing import NamedTuple, Self
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -28,7 +26,7 @@ ENTRY_MAX = 4 * 2**20
 
 _LOCAL = ("", "")
 
-Subscriptions: TypeAlias = Mapping[str, Sequence[Hook]]
+type Subscriptions = Mapping[str, Sequence[Hook]]
 """Hooks by their trigger."""
 
 

@@ -5,8 +5,6 @@ event, and a slave queues its jobs in the entry that copies the record. A failed
 and runs the hooks of the zone that the client has called.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import msgspec

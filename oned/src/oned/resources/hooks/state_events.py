@@ -3,13 +3,11 @@
 A ``Source`` is a type of object that has states.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, cached_property
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from oned.model import vm_states
 from oned.model.access.acl import ObjectType
@@ -26,7 +24,7 @@ from oned.resources.images import model as images
 from oned.resources.networks.model import Network
 from oned.resources.vms.model import Vm
 
-Numbers: TypeAlias = tuple[int, int]
+type Numbers = tuple[int, int]
 """STATE and LCM_STATE; the latter is 0 unless the object is a VM."""
 
 HISTORY_MAX = 32

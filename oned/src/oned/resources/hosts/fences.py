@@ -7,8 +7,6 @@ Powering the host off and putting it on the blocklist are two jobs, which other 
 turn.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Any, NamedTuple
 

@@ -3,8 +3,6 @@
 The host's WARNING attribute lists them after the warnings of its latest monitoring report.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

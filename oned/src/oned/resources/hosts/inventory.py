@@ -5,8 +5,6 @@ They have their own tables, because a host's body is written again for every VM 
 The nodes and devices are the *host inventory*.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable

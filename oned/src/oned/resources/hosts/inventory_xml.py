@@ -4,8 +4,6 @@ A host's inventory is its reported devices and nodes, and a booking is the part 
 The host's stored XML has only an empty placeholder for them.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import lru_cache

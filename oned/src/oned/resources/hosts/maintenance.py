@@ -5,8 +5,6 @@
 moves the VMs.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import NamedTuple
 

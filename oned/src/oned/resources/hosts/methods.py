@@ -1,7 +1,5 @@
 """The methods of hosts; ``reactions.cluster_changes`` has those that also change their VMs."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A host as it is stored, with its capacity."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 

@@ -3,8 +3,6 @@
 With 1,250 hosts, parsing their bodies for this costs a tenth of an idle leader's CPU time.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.pools.paths import BodyFields

@@ -1,7 +1,5 @@
 """Further rows about a host, which are deleted with it."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Updates a host from its agent's periodic monitoring report, or from the lack of one."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

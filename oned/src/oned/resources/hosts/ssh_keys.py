@@ -4,8 +4,6 @@ A key is stored under the name by which the zone reaches a machine, which need n
 host. For that name, it replaces the keys in the servers' ``known_hosts`` files.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode, b64encode
 from hashlib import sha256

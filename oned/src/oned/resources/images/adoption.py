@@ -1,7 +1,5 @@
 """Adopts an image imported from OpenNebula: a storage host converts it to OneZone's layout."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oned.agent.protocol import Result

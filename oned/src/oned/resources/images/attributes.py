@@ -1,7 +1,5 @@
 """The attributes of an image's template."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks

@@ -1,7 +1,5 @@
 """Locates the files of a backup image, and checks whether it may be restored or deleted."""
 
-from __future__ import annotations
-
 from oned.agent.protocol.backups import DUMMY_SOURCE, Delete, Link
 from oned.agent.protocol.repositories import Repository
 from oned.model.access.permissions import Right

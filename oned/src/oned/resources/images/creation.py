@@ -3,8 +3,6 @@
 A new image is LOCKED until a storage host has carried out the order that creates its file.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath

@@ -1,7 +1,5 @@
 """Acquires and releases images for the disks of VMs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.agent.protocol import Location

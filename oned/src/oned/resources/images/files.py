@@ -3,8 +3,6 @@
 An image has at most one order.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Remove, Result, Work
 from oned.agent.protocol.disks import MB
 from oned.agent.protocol.expectations import IMAGE, Expected

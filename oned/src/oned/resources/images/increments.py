@@ -1,7 +1,5 @@
 """The increments and the disks of a backup image, and their XML."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.pools import xml

@@ -1,7 +1,5 @@
 """The API methods of images, ``one.image.*``."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.access.permissions import Right

@@ -1,10 +1,8 @@
 """An image as it is stored, and the states that follow from what uses it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import ClassVar, TypeVar
+from typing import ClassVar
 
 from oned.agent.protocol import disk_types
 from oned.agent.protocol.backups import DUMMY_SOURCE
@@ -39,8 +37,6 @@ from oned.resources.images import attributes, urls
 from oned.resources.images.increments import DISK_IDS, INCREMENTS, Increment
 from oned.resources.images.snapshot_tree import EMPTY, NONE, OF_IMAGE, Tree
 from oned.template import Template, types
-
-V = TypeVar("V")
 
 ATTRIBUTES_MAX = 128
 """The most attributes in an image's template.
@@ -299,7 +295,7 @@ def _updated(call: Call, image: Image, former: Template) -> None:
             image.template.set(name, former.get(name))
     attributes.check_level(call, image.template, former)
 
-    def differs(name: str, kind: types.Type[V], present: V) -> bool:
+    def differs[V](name: str, kind: types.Type[V], present: V) -> bool:
         """Return True if the update has set ``name`` to a valid value other than ``present``."""
         text = image.template.get(name)
         return text != former.get(name) and kind.read(text, present) != present

@@ -1,7 +1,5 @@
 """Tells the storage host where a new image's file is, and how to read it."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import LOOPBACK, Origin, Reading
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error

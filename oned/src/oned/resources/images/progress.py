@@ -1,7 +1,5 @@
 """Shows an image's open order, with the progress that the leader has seen."""
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, Where, integer

@@ -3,8 +3,6 @@
 The restored database lacks the VMs that were created later, until their hosts have reported.
 """
 
-from __future__ import annotations
-
 from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.resources.datastores import Datastore

@@ -3,8 +3,6 @@
 It is in no XML. ``oned.resources.vms.storage.initial_tpm`` decides which VM gets it.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.calls.draft import Draft

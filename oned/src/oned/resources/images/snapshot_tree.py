@@ -4,8 +4,6 @@ A ``Tree`` is immutable. Its active snapshot is the one from which the disk's cu
 descends.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ Each ``one.image.snapshot*`` method locks the image, and stores an order for a s
 To *flatten* is to revert to a snapshot, and then to delete (purge) all snapshots.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial

@@ -4,8 +4,6 @@ An installed guest needs their boot entries. They are in no XML, so they can onl
 from the image.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.agent.protocol.uefi_variables import PACKED_MAX

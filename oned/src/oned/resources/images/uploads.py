@@ -4,8 +4,6 @@ An upload takes two orders. The first waits for the data in a staging file, whil
 file's length. The second imports it if quotas allow the disk's size, and deletes the staging file.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Import, Origin, Reading
 from oned.agent.protocol.uploads import AwaitUpload
 from oned.model.access.permissions import Right

@@ -1,7 +1,5 @@
 """Removes the secrets from an image's URL."""
 
-from __future__ import annotations
-
 import re
 
 _URL = re.compile(r"(\W{0,8}[A-Za-z0-9+]{1,16}://)([^/?#]*)(.*)", re.DOTALL)

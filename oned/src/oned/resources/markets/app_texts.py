@@ -4,12 +4,10 @@ An export stores them with the exporting user's rights, who may be an administra
 users must not put values there that only administrators may set.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from contextlib import suppress
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, internal_error, unauthorized
 from oned.model.common import authorship, restrictions

@@ -1,7 +1,5 @@
 """The attributes of marketplaces and apps, and the places that they name."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from typing import Any
@@ -52,7 +50,7 @@ class _Base64(types.Type[str]):
         """Return ``text`` unchanged if it is valid base64, or raise ``BadValue``."""
         try:
             base64.b64decode("".join(types.bare(text).split()), validate=True)
-        except (binascii.Error, ValueError):
+        except binascii.Error, ValueError:
             raise types.BadValue("a template in base64") from None
         return text
 

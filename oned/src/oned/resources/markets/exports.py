@@ -1,7 +1,5 @@
 """Exports a marketplace app: finds the file for a new image whose template has FROM_APP."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Marketplaces in a federation: all zones see them, and one zone serves each."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error

@@ -1,7 +1,5 @@
 """The access keys of S3 marketplaces: stored only encrypted, and hidden from tenants."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Work
 from oned.agent.protocol import bucket as s3
 from oned.agent.protocol.bucket import Bucket

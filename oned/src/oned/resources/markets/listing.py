@@ -1,7 +1,5 @@
 """Reads the list of appliances of a ``one`` marketplace. All of it is untrusted."""
 
-from __future__ import annotations
-
 import base64
 import json
 import math
@@ -9,7 +7,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.access.permissions import Permissions
 from oned.model.pools import names, xml
 from oned.resources.markets import attributes
@@ -53,7 +51,7 @@ def parse(content: bytes, site: str) -> Listing:
     """
     try:
         entries = json.loads(content)["appliances"]
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         entries = None
     if not isinstance(entries, list):
         raise BadListing("the answer is no JSON with a list of appliances. Check ENDPOINT")
@@ -145,7 +143,7 @@ def _vm_template(text: str, app: Template) -> Template:
     """
     try:
         decoded = _of(dict, json.loads(text), "opennebula_template")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise BadListing("opennebula_template is no JSON object") from None
     template = Template()
     for name, values in decoded.items():

@@ -4,8 +4,6 @@ Users publish apps to a *writable* marketplace (``http`` or ``s3``). Any other m
 site.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.model.access.permissions import Right

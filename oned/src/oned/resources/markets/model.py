@@ -1,7 +1,5 @@
 """A marketplace and an app as they are stored."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar, Self

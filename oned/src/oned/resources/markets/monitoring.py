@@ -6,8 +6,6 @@ settings have changed since, the result is discarded.
 ``listed`` pairs each app on the site with its ID in the zone, or with ``NO_OID`` if it is new.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Declares the common API methods of marketplace apps, and deletes an app from the database."""
 
-from __future__ import annotations
-
 from oned.model.calls.draft import Draft
 from oned.model.common import verbs
 from oned.model.common.resource import Resource, at_most

@@ -1,7 +1,5 @@
 """The methods that change a network's address ranges, and put addresses on hold."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.model.access.permissions import Right

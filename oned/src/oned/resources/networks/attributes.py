@@ -1,7 +1,5 @@
 """The attributes of networks, address ranges and leases."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Interface, ip_network
 from typing import Any
 

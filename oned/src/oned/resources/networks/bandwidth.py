@@ -1,7 +1,5 @@
 """The bandwidth limits of a NIC."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.calls.failures import internal_error

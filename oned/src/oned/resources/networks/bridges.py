@@ -1,7 +1,5 @@
 """Finds the networks on a bridge."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.model.calls.call import Call

@@ -1,7 +1,5 @@
 """Builds and changes address ranges from the AR attributes that users write."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 from hashlib import sha256
 

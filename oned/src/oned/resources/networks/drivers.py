@@ -1,7 +1,5 @@
 """The network drivers, and the attributes that say how hosts connect a network."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from ipaddress import IPv4Address

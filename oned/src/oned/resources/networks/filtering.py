@@ -1,7 +1,5 @@
 """Reads the security groups and spoofing filters of a network, an address range or a NIC."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -5,8 +5,6 @@ NIC that was never updated with its first link tells its own values from inherit
 release imported it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import NamedTuple

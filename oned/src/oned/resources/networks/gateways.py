@@ -1,7 +1,5 @@
 """Finds the addresses of a network that belong to a gateway, and so should not go to a VM."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Iterator, Mapping
 

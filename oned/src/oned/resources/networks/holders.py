@@ -3,8 +3,6 @@
 A VM's ID stands for itself, and -1 for a hold. Reservations and virtual routers are below -1.
 """
 
-from __future__ import annotations
-
 from oned.model.access.acl import ID, ObjectType
 
 HELD = -1

@@ -1,7 +1,5 @@
 """IPv6 addresses that are derived from a MAC address, as SLAAC derives them (modified EUI-64)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from struct import Struct

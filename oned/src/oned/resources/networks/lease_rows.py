@@ -6,8 +6,6 @@ Zones below level 4 keep leases and the cursor in the network's body (``Range.in
 leases stay valid until a data migration has moved them to rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple, cast
 

@@ -7,8 +7,6 @@ the draft.
 The search work of each draft is limited.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 

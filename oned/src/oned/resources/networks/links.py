@@ -3,8 +3,6 @@
 Each address range may override the network's link.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from oned.agent.protocol.links import ETHERNET_MTU

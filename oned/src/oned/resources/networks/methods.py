@@ -1,7 +1,5 @@
 """The API methods of virtual networks, ``one.vn.*``, except for those in ``addresses``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """A virtual network as it is stored."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, MutableSequence, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple, Self

@@ -4,8 +4,6 @@ Leases are unique only within a network. With an overlapping range, a tenant cou
 MAC address of somebody else's VM. Administrators may create overlaps.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from functools import partial

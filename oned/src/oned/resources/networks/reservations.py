@@ -1,7 +1,5 @@
 """Reservations: networks whose addresses are leased from a parent network."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.access.acl import ObjectType

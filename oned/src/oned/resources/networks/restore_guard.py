@@ -4,8 +4,6 @@ The restored database lacks the later leases, until the hosts and datastores wit
 reported. A VM that is not running may be known only to its storage.
 """
 
-from __future__ import annotations
-
 from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.resources.clusters import Cluster

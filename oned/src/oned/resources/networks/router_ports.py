@@ -1,7 +1,5 @@
 """Records which virtual routers, and which of their VMs, are connected to a network."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.calls.call import Call

@@ -1,7 +1,5 @@
 """Stores the leases of shared ranges, in which an address may have several holders."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.calls.draft import Draft

@@ -1,7 +1,5 @@
 """Reads the address ranges of a large network on demand: most calls need one of them, or none."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, MutableSequence, Sequence
 from typing import Any, cast
 

@@ -5,8 +5,6 @@ leader then updates each marked VM (``oned.resources.vms.operations.network_upda
 a mark is up to date.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.access.permissions import Right

@@ -3,8 +3,6 @@
 Functions that return ``Steps`` yield their cost as they go, so that the server can pause them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.model.access.acl import ObjectType

@@ -4,8 +4,6 @@ A *VLAN claim* records that a network uses an ID. VLANs and VXLANs share one set
 their devices have the same names on a host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple

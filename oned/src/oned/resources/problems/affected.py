@@ -1,7 +1,5 @@
 """An object that has a standing problem, and the summary of all such objects."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Finds the problems of a VM, backup job, image or network, from its stored XML and rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.fitness import problems

@@ -1,7 +1,5 @@
 """Finds the problems of hosts and datastores, together, because they depend on each other."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 

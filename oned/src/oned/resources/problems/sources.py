@@ -4,11 +4,8 @@ A ``Source`` examines the objects of one pool. It yields facts: either an object
 data of a host or datastore, which can only be checked together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from oned.fitness import problems
 from oned.model.calls.call import Call
@@ -31,7 +28,7 @@ from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
 
 # ruff: noqa: S608  # the statements are made of constants
 
-Fact: TypeAlias = Affected | hardware.HostFacts | Datastore
+type Fact = Affected | hardware.HostFacts | Datastore
 
 _AMONG = "IN (SELECT value FROM json_each(?1))"
 _STUCK = f"SELECT host_id FROM {MOVERS.name} WHERE host_id {_AMONG} AND reason != ''"

@@ -3,8 +3,6 @@
 ``Steps`` is a generator that does the work, and yields so that the server can pause.
 """
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.calls import long_changes
 from oned.model.calls.access import needs

@@ -4,8 +4,6 @@ A holder is removed when it reports that it has finished, or when it is fenced (
 off). Locks never expire, because an unresponsive host may still write to the shared disk.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 An order is stored until its result arrives.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

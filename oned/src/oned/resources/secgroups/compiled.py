@@ -3,8 +3,6 @@
 The *weight* of either estimates the firewall entries that it needs on a host.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable, Iterable, MutableMapping
@@ -12,7 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from ipaddress import ip_address
 from itertools import starmap
-from typing import TypeVar, cast
+from typing import cast
 
 from oned.agent.protocol.rulesets import Rule
 from oned.model.calls.call import Call
@@ -63,8 +61,6 @@ class Addresses:
         return _address_prefixes(self.ranges)
 
 
-T = TypeVar("T", Group, Addresses)
-
 Key = tuple[str, int]
 """The table and ID of the object that was compiled."""
 
@@ -110,7 +106,9 @@ class Compiler:
         yield QUERY + len(text) // 32
         return _digest(text)
 
-    def _compiled(self, kind: Kind, oid: int, build: Callable[[str], T]) -> Steps[T]:
+    def _compiled[T: (Group, Addresses)](
+        self, kind: Kind, oid: int, build: Callable[[str], T]
+    ) -> Steps[T]:
         """Return an object's compiled form from the cache, or else by calling ``build`` on its XML.
 
         A missing object's XML is "". The result is cached, and recorded in ``self.used``.

@@ -4,8 +4,6 @@ A ``Ports`` row has the filtered NICs of one VM on one host. A change of a group
 address ranges that they name, writes one row, however many VMs have the group.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The API methods of security groups, ``one.secgroup.*``."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.model.access.permissions import Right

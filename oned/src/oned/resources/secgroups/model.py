@@ -1,7 +1,5 @@
 """A security group as it is stored, and the rows that say who uses and enforces it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar, NamedTuple, Self
 

@@ -1,7 +1,5 @@
 """Reads the RULE attributes of a security group."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from ipaddress import IPv4Address

@@ -9,8 +9,6 @@ takes from the budget. The generators here also yield integers: estimates of the
 which the server decides when to pause them.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Functions that return ``Steps`` yield cost estimates, so that the server can pause them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 

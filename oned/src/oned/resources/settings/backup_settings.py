@@ -1,7 +1,5 @@
 """How a VM is backed up: the items of its BACKUP_CONFIG, which a backup job has too."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any
 

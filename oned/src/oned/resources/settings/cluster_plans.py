@@ -1,7 +1,5 @@
 """A cluster's optimization plan as it is stored and shown, and its ONE_DRS settings."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.calls.call import Call

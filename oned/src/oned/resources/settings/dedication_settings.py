@@ -1,7 +1,5 @@
 """The attributes that say which CPUs and PCI devices a host may dedicate to VMs."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple, Self
 

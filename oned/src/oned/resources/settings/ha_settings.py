@@ -4,8 +4,6 @@ The checks compare a ``new`` template with the ``old`` one. Below level 4, some 
 HA_POLICY, HA_BLOCKLIST and FENCE_AGENT.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The attributes of hosts, and of the clusters from which hosts inherit them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Network templates, from which tenants create virtual networks without the right to define one."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar
 

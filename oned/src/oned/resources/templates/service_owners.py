@@ -4,12 +4,10 @@ OneFlow acts as the owner, until it is restarted: it then resumes a deployment a
 The remaining VMs would escape the owner's quotas and rights, and the owner could not delete them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import wraps
-from typing import Concatenate, ParamSpec
+from typing import Concatenate
 
 from oned.model.access.callers import Caller
 from oned.model.accounts import services
@@ -23,16 +21,14 @@ from oned.template.types import Integer
 SERVICE = 100
 """The type of a document that is a service."""
 
-_P = ParamSpec("_P")
 
-
-def for_service_owner(
-    handler: Callable[Concatenate[Call, _P], int],
-) -> Callable[Concatenate[Call, _P], int]:
+def for_service_owner[**P](
+    handler: Callable[Concatenate[Call, P], int],
+) -> Callable[Concatenate[Call, P], int]:
     """Decorate a handler, so that serveradmin's calls run as the owner of their SERVICE_ID."""
 
     @wraps(handler)
-    def handle(call: Call, /, *arguments: _P.args, **options: _P.kwargs) -> int:
+    def handle(call: Call, /, *arguments: P.args, **options: P.kwargs) -> int:
         """Run the handler, and return its result.
 
         If serveradmin calls with a template whose SERVICE_ID names a service, the handler runs, and

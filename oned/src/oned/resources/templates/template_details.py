@@ -1,7 +1,5 @@
 """The details of images and networks in the extended ``one.template.info``, for clients' forms."""
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call

@@ -1,7 +1,5 @@
 """Copies a VM to a template or to another VM. A backup's restore gets its template here too."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """VM templates: any attributes, most of which are checked only when a VM is created from them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 A handler that asks the leader is interrupted, and runs again from its start with the answer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, TypedDict, cast
 

@@ -4,8 +4,6 @@ Each line that they add to ``authorized_keys`` or ``known_hosts`` ends with ``on
 machine whose key it has. Only such lines are ever replaced or removed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The ``monitoring`` methods of hosts, VMs and their pools."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import closing
 from functools import partial

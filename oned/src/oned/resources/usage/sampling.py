@@ -1,7 +1,5 @@
 """Turns a host's report into monitoring samples."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 from oned.agent.protocol import Report

@@ -3,8 +3,6 @@
 A VM's load depends only on its ID, its size and the time, so a new leader continues the same curve.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from math import sin
 

@@ -1,7 +1,5 @@
 """The API methods of VM groups and their roles, ``one.vmgroup.*``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 

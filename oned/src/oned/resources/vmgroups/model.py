@@ -1,9 +1,7 @@
 """A VM group as it is stored. Its members are rows of their own."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
-from typing import ClassVar, NamedTuple, TypeAlias
+from typing import ClassVar, NamedTuple
 
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
@@ -12,7 +10,7 @@ from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
-Role: TypeAlias = dict[str, str]
+type Role = dict[str, str]
 
 NOWHERE = -1
 

@@ -4,8 +4,6 @@ Each VM of the group has a role. A rule's ``kind`` is AFFINED (the roles' VMs sh
 ANTI_AFFINED (they use different hosts).
 """
 
-from __future__ import annotations
-
 from oned.model.calls.failures import internal_error
 from oned.resources.vmgroups.model import VmGroup
 from oned.template import types

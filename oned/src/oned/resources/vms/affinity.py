@@ -4,8 +4,6 @@ Affined VMs must share a host, and anti-affined ones must not. A migrating VM ke
 off both of its hosts, and draws affined ones to its target.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cached_property
 

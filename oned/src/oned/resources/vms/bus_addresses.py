@@ -7,12 +7,10 @@ OS attribute. They are not stored in DISK or NIC, because Terraform mistakes any
 for the newly attached one.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import count
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from oned.model.calls.failures import action_error
 from oned.resources.vms.machine import hardware
@@ -39,7 +37,7 @@ class Address(NamedTuple):
     number: int
 
 
-Layout: TypeAlias = dict[str, Address]
+type Layout = dict[str, Address]
 """Addresses by device name, such as ``disk0`` or ``scsi0``. libvirt places any other device."""
 
 

@@ -4,8 +4,6 @@ A VM or backup job stores its login token's effective group (``egid``), so that 
 no more rights than the owner's session had. ``NO_EGID`` means that there is no restriction.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.access.callers import Caller

@@ -5,13 +5,11 @@ values that those rows depend on, so that they need not be rebuilt when it is sa
 values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, fields
 from functools import cache, wraps
 from operator import attrgetter, call
-from typing import Any, ClassVar, Self, TypeVar, cast
+from typing import Any, ClassVar, Self, cast
 
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
@@ -38,8 +36,6 @@ from oned.model.vm_states import State
 from oned.resources.images import snapshot_tree
 from oned.resources.settings import backup_settings
 from oned.template import Template
-
-_F = TypeVar("_F", bound=Callable[..., Any])
 
 
 @dataclass(slots=True, kw_only=True)
@@ -94,7 +90,7 @@ class HistoryRecord:
         return (form or _RECORD_XML).format(self, *texts)
 
 
-_RECORD_TYPES = {it.name: int if it.type == "int" else str for it in fields(HistoryRecord)}
+_RECORD_TYPES = {it.name: int if it.type is int else str for it in fields(HistoryRecord)}
 _ESCAPED = {"hostname": "{1}", "vm_mad": "{2}", "tm_mad": "{3}"}
 
 
@@ -120,7 +116,7 @@ def _read_record(body: Body) -> HistoryRecord | None:
 
 def _record(texts: Iterable[str]) -> HistoryRecord:
     """Build a history record from the text of each of its fields, in declaration order."""
-    values: Iterable[Any] = map(call, _RECORD_TYPES.values(), texts)
+    values: Iterable[Any] = map(call, _RECORD_TYPES.values(), texts, strict=False)
     return HistoryRecord(**dict(zip(_RECORD_TYPES, values, strict=True)))
 
 
@@ -236,7 +232,7 @@ class Vm(PoolObject):
         return self.record
 
 
-def cached_by_spec(function: _F) -> _F:
+def cached_by_spec[F: Callable[..., Any]](function: F) -> F:
     """Decorate a function of a VM so that its result is cached until ``vm.spec`` changes.
 
     The function must read nothing else of the VM, and its callers must not modify the result.
@@ -250,4 +246,4 @@ def cached_by_spec(function: _F) -> _F:
             result = vm.spec.derived[key] = function(vm, *arguments)
         return result
 
-    return cast("_F", cached)
+    return cast("F", cached)

@@ -1,7 +1,5 @@
 """The template from which a new VM is created, and the warnings that its creation collects."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from oned.template import Template

@@ -3,8 +3,6 @@
 What a host does not report counts as present: older agents report less.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import NamedTuple

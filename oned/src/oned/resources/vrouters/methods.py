@@ -1,7 +1,5 @@
 """``one.vrouter.*``. Each call changes the router and all of its VMs in one log entry."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ After a move, this server's Raft configuration has the new addresses, while the 
 database still has the old ones.
 """
 
-from __future__ import annotations
-
 from oned.model import zones
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

@@ -1,7 +1,5 @@
 """``one.zone.audit``: a page of the audit trail, as far as the caller may see it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any, NamedTuple

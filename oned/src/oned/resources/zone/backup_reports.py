@@ -1,7 +1,5 @@
 """Implements ``one.zone.reportbackup``, by which a backup scheduler reports its status."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import UTC, datetime
 

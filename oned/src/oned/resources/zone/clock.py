@@ -1,7 +1,5 @@
 """Implements ``one.zone.acceptclock``, which confirms the time after the clocks have jumped."""
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.effects import AcceptClock

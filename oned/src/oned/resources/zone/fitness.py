@@ -3,12 +3,10 @@
 An administrator can keep a leader despite certain impairments.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import asdict
 
-from oned.fitness import choice, impairments, outlook
+from oned.fitness import choice, impairments, problem_list
 from oned.fitness.overview import Overview, Server, State
 from oned.fitness.problems import Concern
 from oned.model.access.permissions import Right
@@ -59,7 +57,7 @@ def overview_xml(overview: Overview) -> str:
         "recent_transfers": overview.recent_transfers,
         "leader_stays": overview.leader_stays,
     }
-    listed = _problems_xml(outlook.standing(overview))
+    listed = _problems_xml(problem_list.standing(overview))
     installation = xml.record("INSTALLATION", asdict(overview.installation))
     return xml.record(
         "FITNESS",
@@ -153,7 +151,9 @@ def _warnings(server: Server, accepted: tuple[str, ...], *, is_automatic: bool) 
     If there are any and transfers are automatic, a last one says how to keep the server as leader.
     """
     serious = [
-        impairment for impairment in server.impairments if impairment.severity != outlook.NOTICE
+        impairment
+        for impairment in server.impairments
+        if impairment.severity != problem_list.NOTICE
     ]
     names = sorted({impairment.name for impairment in serious})
     if choice.EVERYTHING in accepted or set(names) <= set(accepted):

@@ -1,7 +1,5 @@
 """Decides which journals a host no longer needs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -5,9 +5,7 @@ upgrade unless it is held. Writes wait during a transfer of leadership, so one t
 immediately is refused before it begins.
 """
 
-from __future__ import annotations
-
-from oned.errors import NotLeader
+from oned.base.errors import NotLeader
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import PROGRESS

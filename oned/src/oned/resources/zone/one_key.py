@@ -4,8 +4,6 @@ That key encrypts the secret attributes, and ``reencryption`` converts the store
 are kept for what lies outside the database, such as the records in backups of VMs.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from oned.model.accounts import protection

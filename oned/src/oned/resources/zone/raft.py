@@ -3,8 +3,6 @@
 Servers replicate on the peer port, so OpenNebula's replication methods only return an error.
 """
 
-from __future__ import annotations
-
 from oned.model import activation, takeover
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call

@@ -1,12 +1,10 @@
 """``one.system.*``: version and configuration."""
 
-from __future__ import annotations
-
 import re
 
+from oned.base.constants import OPENNEBULA_VERSION
 from oned.config import driver_defaults
 from oned.config.published import fit_to_schema
-from oned.constants import OPENNEBULA_VERSION
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, Where

@@ -1,7 +1,5 @@
 """OpenNebula's methods for raw SQL, which say why they are not offered."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import WHOLE_REQUEST, Registry, boolean, string

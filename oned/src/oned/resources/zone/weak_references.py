@@ -4,8 +4,6 @@ A *weak* reference neither prevents the deletion of its target, nor is removed w
 references are refused, counted or cleaned up by their own resource.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from functools import partial

@@ -4,14 +4,12 @@ A server is added as a learner and becomes a voter automatically once it has cau
 row and the member set change in one log entry.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace
 
-from oned.constants import SERVER_NAME
-from oned.errors import TemplateError
+from oned.base.constants import SERVER_NAME
+from oned.base.errors import TemplateError
 from oned.model import zones
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create

@@ -5,8 +5,6 @@ missing entries once after each change of leader, which covers a new leader with
 lost quorum.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable
@@ -15,9 +13,9 @@ from typing import Any
 
 import structlog
 
-from oned.background import Supervisor
+from oned.base.background import Supervisor
+from oned.base.errors import ProposalError, StorageError
 from oned.config.archive import ArchiveSettings
-from oned.errors import ProposalError, StorageError
 from oned.model import activation
 from oned.model.tables import attributes
 from oned.model.tables.entry import Stamp

@@ -1,7 +1,5 @@
 """Runs the jobs of ``oned.storage.archive.worker`` in a process that is started on demand."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import sys
@@ -14,8 +12,8 @@ from pathlib import Path
 
 import msgspec
 
+from oned.base.errors import describe
 from oned.config.archive import ArchiveSettings
-from oned.errors import describe
 from oned.storage.archive import timestamps
 from oned.storage.archive.worker import Job, Reply, Setup
 from oned.storage.sealed.keys import NO_KEYS, Keyring

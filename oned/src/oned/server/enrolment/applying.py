@@ -1,7 +1,5 @@
 """Joins a machine with an open invitation: it checks itself, and chooses its name and address."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
@@ -14,8 +12,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned import __version__
+from oned.base.errors import JoinError, PeerError
 from oned.config import Config, load_environment, parse_config
-from oned.errors import JoinError, PeerError
 from oned.net import pki
 from oned.net.endpoint import is_own
 from oned.net.pki.files import load_key

@@ -1,26 +1,21 @@
 """Calls the CA's port: the HTTPS service that joins servers and renews their certificates."""
 
-from __future__ import annotations
-
 import hmac
 import http.client
 import ssl
 from dataclasses import dataclass
-from typing import TypeVar
 
 import msgspec
 from cryptography import x509
 
-from oned.constants import CA_PORT
-from oned.errors import JoinError
+from oned.base.constants import CA_PORT
+from oned.base.errors import JoinError
 from oned.net import pki
 from oned.net.pki.successions import Succession
 from oned.server.enrolment import messages
 
 SECONDS = 15.0
 ANSWER_BYTES = 8 * 2**20
-
-_T = TypeVar("_T")
 
 
 class _Refused(JoinError):
@@ -65,9 +60,9 @@ def find_authority(address: Address, fingerprint: str) -> x509.Certificate:
     )
 
 
-def call(
-    address: Address, context: ssl.SSLContext, path: str, question: msgspec.Struct, kind: type[_T]
-) -> _T:
+def call[T](
+    address: Address, context: ssl.SSLContext, path: str, question: msgspec.Struct, kind: type[T]
+) -> T:
     """POST ``question`` as JSON to the CA's port, and decode the answer as ``kind``.
 
     ``context`` must trust only the zone's CA.
@@ -120,7 +115,7 @@ def get_successions(address: Address) -> list[Succession]:
     try:
         text = _exchange(address, _unverified_context(), "GET", messages.SUCCESSIONS, None)
         return msgspec.json.decode(text, type=list[Succession])
-    except (_Refused, msgspec.MsgspecError):
+    except _Refused, msgspec.MsgspecError:
         return []
 
 

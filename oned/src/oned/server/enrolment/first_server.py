@@ -5,8 +5,6 @@ has joined one, is left alone, because a new zone on a replaced disk would hide 
 one.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import socket
@@ -19,8 +17,8 @@ from pathlib import Path
 from typing import Literal
 from urllib.parse import urlsplit
 
+from oned.base.errors import JoinError
 from oned.config import AUTO, SOLO, Config, Environment
-from oned.errors import JoinError
 from oned.net import pki
 from oned.net.pki.files import PRIVATE, write
 from oned.raft.types import ServerId

@@ -4,8 +4,6 @@ Root does this in folders of the server's user. So links are copied as links, ne
 only if they stay in the folder.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 import re
@@ -15,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from oned.errors import PeerError
+from oned.base.errors import PeerError
 from oned.net.pki.files import PRIVATE, resolved, write
 
 JOIN_BYTES = 4 * 2**20
@@ -230,7 +228,7 @@ def _installed(place: Path, most: int) -> Entry | None:
     try:
         with resolved(place.parent) as parent:
             entry = _entry(parent / place.name, most)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     return Entry(stat.S_IFMT(entry.mode) | entry.mode & 0o777, entry.content)
 

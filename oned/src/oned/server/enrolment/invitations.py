@@ -4,8 +4,6 @@ An invitation is bound to the first key that presents its secret. That key may u
 expires, because an answer can be lost.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Iterator
 from contextlib import suppress
@@ -13,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from oned.errors import JoinError, PeerError
+from oned.base.errors import JoinError, PeerError
 from oned.fitness.clocks import is_future
 from oned.net.pki.files import PRIVATE, write
 
@@ -94,7 +92,7 @@ class Invitations:
         for path in sorted(self._folder.glob("*.json")):
             try:
                 invitation = msgspec.json.decode(path.read_bytes(), type=Invitation)
-            except (OSError, msgspec.MsgspecError):
+            except OSError, msgspec.MsgspecError:
                 continue
             if invitation.expires > now and not is_future(invitation.expires - VALID_SECONDS, now):
                 yield invitation

@@ -4,14 +4,12 @@ Clients are anonymous until they present a token or a certificate, so connection
 wrong tokens are limited. The port's own certificate is of a kind that no server can get.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import signal
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import msgspec
 import structlog
@@ -21,8 +19,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned import __version__
 from oned.api.logins.guesses import Guesses, network_of
-from oned.constants import SERVER_NAME
-from oned.errors import ConfigError, OnedError, PeerError
+from oned.base.constants import SERVER_NAME
+from oned.base.errors import ConfigError, OnedError, PeerError
 from oned.net import pki, tls
 from oned.net.listener import Listener
 from oned.net.pki import ssh, successions
@@ -44,7 +42,6 @@ CONNECTIONS = 64
 CONNECTIONS_BY_ADDRESS = 8
 
 _log = structlog.get_logger()
-_T = TypeVar("_T")
 
 
 class Issuer:
@@ -151,7 +148,7 @@ class Issuer:
         asked = await _read(request, messages.JoinRequest)
         now = self._clock()
         secret = digest(asked.secret)
-        self._require_patience(request)
+        self._check_rate_limit(request)
         if self._open.find(secret):
             raise web.HTTPForbidden(
                 text=f"this machine has an earlier release than the zone: install {__version__}"
@@ -172,7 +169,7 @@ class Issuer:
         now = self._clock()
         secret = digest(asked.secret)
         zone = self._zone
-        self._require_patience(request)
+        self._check_rate_limit(request)
         if (invitation := self._open.find(secret)) is None:
             if not self._invitations.has(secret, now):
                 self._refuse_token(request)
@@ -202,7 +199,7 @@ class Issuer:
         asked = await _read(request, messages.AdmitRequest)
         secret = digest(asked.secret)
         zone = self._zone
-        self._require_patience(request)
+        self._check_rate_limit(request)
         if self._open.find(secret) is None:
             self._refuse_token(request)
         own = (asked.host, *asked.api_hosts[: network.HOSTS_MAX])
@@ -223,7 +220,7 @@ class Issuer:
         joined = self._welcome(request, asked.name, (asked.host,), key)
         return _answer(msgspec.structs.replace(joined, api_certificate=certificate))
 
-    def _require_patience(self, request: web.Request) -> None:
+    def _check_rate_limit(self, request: web.Request) -> None:
         """Raise HTTP 429 while the client's network must pause after too many wrong tokens."""
         if self._guesses.pause(network_of(request.remote or "").encode(), self._clock()):
             raise web.HTTPTooManyRequests(text="too many wrong tokens: try again in 10 seconds")
@@ -322,7 +319,7 @@ async def serve(zone: Zone, host: str, port: int) -> None:
         await runner.cleanup()
 
 
-async def _read(request: web.Request, kind: type[_T]) -> _T:
+async def _read[T](request: web.Request, kind: type[T]) -> T:
     """Decode the request's JSON body as ``kind``. Raise HTTP 400 if invalid, or 408 on timeout."""
     try:
         async with asyncio.timeout(REQUEST_SECONDS):

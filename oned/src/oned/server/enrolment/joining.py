@@ -4,8 +4,6 @@ Its private key is created here and never leaves. It is saved before the token i
 interrupted join can be repeated with the same token.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 import time
@@ -18,9 +16,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from oned import private
+from oned.base import private
+from oned.base.errors import JoinError
 from oned.config import ApiTlsSettings, Config, Environment, load_environment, parse_config, profile
-from oned.errors import JoinError
 from oned.net import pki
 from oned.net.pki import ssh
 from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificate, load_key, write

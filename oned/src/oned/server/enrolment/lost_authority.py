@@ -1,11 +1,9 @@
 """Brings the zone's CA to a surviving server, from the sealed copy that each server has."""
 
-from __future__ import annotations
-
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-from oned.errors import JoinError
+from oned.base.errors import JoinError
 from oned.manual import cite
 from oned.net import pki
 from oned.net.pki.files import PRIVATE, load_certificates

@@ -1,7 +1,5 @@
 """The JSON messages of the CA's port."""
 
-from __future__ import annotations
-
 import msgspec
 
 from oned.server.enrolment.hook_scripts import Scripts

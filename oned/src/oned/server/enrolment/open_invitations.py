@@ -5,8 +5,6 @@ invitation expires, because an answer can be lost. A token's secret is derived f
 the file's random name, so it is stored nowhere, and yet can be printed again.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hmac
 import os
@@ -19,7 +17,7 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from oned.errors import JoinError
+from oned.base.errors import JoinError
 from oned.fitness.clocks import is_future
 from oned.net import pki
 from oned.net.pki.files import PRIVATE, key_pem, write
@@ -177,7 +175,7 @@ class OpenInvitations:
         for path in sorted(self._folder.glob("*.json")):
             try:
                 yield msgspec.json.decode(path.read_bytes(), type=OpenInvitation)
-            except (OSError, msgspec.MsgspecError):
+            except OSError, msgspec.MsgspecError:
                 continue
 
     def _store(self, invitation: OpenInvitation) -> None:

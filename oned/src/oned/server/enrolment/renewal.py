@@ -6,8 +6,6 @@ the CA's server may be down for a long time. A running server reloads the files 
 A ``Source`` gives access to the CA: ``Here`` on this machine, and ``There`` on another server.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -20,8 +18,8 @@ from urllib.parse import urlsplit
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from oned.base.errors import JoinError, PeerError
 from oned.config import Config, Environment
-from oned.errors import JoinError, PeerError
 from oned.net import pki
 from oned.net.pki import successions
 from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificates, load_key, write

@@ -1,7 +1,5 @@
 """Before a server starts, replaces the certificates that became unusable while it was off."""
 
-from __future__ import annotations
-
 import threading
 import time
 from contextlib import suppress
@@ -11,8 +9,8 @@ from pathlib import Path
 
 from cryptography import x509
 
+from oned.base.errors import OnedError
 from oned.config import Config, Environment
-from oned.errors import OnedError
 from oned.net import pki
 from oned.net.pki.files import load_certificate, load_certificates
 from oned.server import identity

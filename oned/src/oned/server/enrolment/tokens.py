@@ -4,8 +4,6 @@ The machine checks the fingerprint first, and sends the secret only to a port wi
 from that CA.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import hashlib
@@ -13,7 +11,7 @@ import secrets
 from dataclasses import dataclass, field
 from typing import Self
 
-from oned.errors import JoinError
+from oned.base.errors import JoinError
 
 SECRET_BYTES = 16
 _FINGERPRINT_BYTES = 32
@@ -47,7 +45,7 @@ class Token:
         """
         try:
             content = base64.urlsafe_b64decode(text.strip().encode("ascii"))
-        except (UnicodeEncodeError, binascii.Error):
+        except UnicodeEncodeError, binascii.Error:
             content = b""
         if len(content) != SECRET_BYTES + _FINGERPRINT_BYTES:
             raise JoinError(

@@ -1,7 +1,5 @@
 """The certificates, settings and credentials that the CA's server hands out."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -10,10 +8,10 @@ from urllib.parse import urlsplit
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from oned import textfiles
-from oned.clock_and_rng import SYSTEM
+from oned.base import textfiles
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import JoinError
 from oned.config import Config, Environment, for_member
-from oned.errors import JoinError
 from oned.fitness.clocks import JUMP_SECONDS, ZoneClock
 from oned.leader_hooks.addresses import named_addresses
 from oned.net import pki
@@ -189,5 +187,5 @@ def _credential(name: str, path: Path) -> str:
     content = read_file(path)
     try:
         return textfiles.decode(content) if name.endswith("_auth") else content.decode()
-    except (textfiles.NotText, UnicodeDecodeError):
+    except textfiles.NotText, UnicodeDecodeError:
         raise JoinError(f"{path} on the CA's server is not UTF-8") from None

@@ -3,14 +3,12 @@
 It works in short time slices, between which the event loop runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.observed import Observed
 from oned.model.pools import reference_sets
 from oned.model.tables import rows

@@ -6,11 +6,8 @@ and alerts depend on them. So even the counters are gauges.
 A ``Row`` is a group of metrics, one set of labels, and the value of each metric in the group.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from msgspec import Struct
 
@@ -108,7 +105,7 @@ DOMAINS = Gauges(
 )
 ALL = (TOTALS, HOSTS, HOST_NAMES, HOST_LOADS, HYPERVISORS, DATASTORES, VMS, DISKS, DOMAINS)
 
-Row: TypeAlias = tuple[Gauges, str, Values]
+type Row = tuple[Gauges, str, Values]
 
 _TYPES = {it.value: it.name.removesuffix("_DS") for it in Type}
 

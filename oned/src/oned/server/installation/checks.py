@@ -4,8 +4,6 @@ A ``Fault`` stops the command, unless the user ignores its ``Check``: any check 
 an unusual machine. What is only doubtful is a warning.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import errno
@@ -21,9 +19,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from oned.agent.formats import mount_table
+from oned.base.constants import CA_PORT
+from oned.base.errors import JoinError
 from oned.config import Config
-from oned.constants import CA_PORT
-from oned.errors import JoinError
 from oned.fitness.clocks import JUMP_SECONDS, TOLERANCE_SECONDS
 from oned.leader_hooks import netlink
 from oned.leader_hooks.addresses import Floating

@@ -1,12 +1,10 @@
 """What the user of ``oned bootstrap`` or ``oned join`` has chosen in place of the defaults."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
+from oned.base.errors import JoinError
 from oned.config import Environment
-from oned.errors import JoinError
 from oned.net import pki
 from oned.server.installation import network
 

@@ -3,21 +3,18 @@
 ``observe_interfaces``, ``source_address`` and ``own_hosts`` read the machine; the rest is pure.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_interface
-from typing import TypeAlias
 
+from oned.base.errors import JoinError
 from oned.config.kinds import is_host
-from oned.errors import JoinError
 from oned.leader_hooks import netlink
 from oned.leader_hooks.addresses import Floating, Interface
 
-Interfaces: TypeAlias = Mapping[str, Sequence[Interface]]
+type Interfaces = Mapping[str, Sequence[Interface]]
 """The addresses of each of a machine's network interfaces."""
 
 HOSTS_MAX = 64

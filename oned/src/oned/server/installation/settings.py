@@ -1,12 +1,10 @@
 """Edits the text of oned.conf. Comments, and all that the user has set, stay as they are."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from oned.base.errors import JoinError
 from oned.config import AUTO, Config, parse_config, profile
-from oned.errors import JoinError
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.net import pki
 from oned.net.pki.files import API_CERTIFICATE, API_KEY

@@ -6,8 +6,6 @@ A suspected copy therefore waits until a connection to its registered address ar
 That never happens to a copy.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable
@@ -18,10 +16,10 @@ from typing import NamedTuple
 import aiohttp
 from aiohttp import web
 
-from oned.background import Supervisor
+from oned.base.background import Supervisor
+from oned.base.errors import PeerError
 from oned.config import Config, Environment
 from oned.config.environment import peer_address
-from oned.errors import PeerError
 from oned.net import pki, resolver, tls
 from oned.net.listener import Listener
 from oned.node.transport import peers
@@ -94,7 +92,7 @@ async def answers(member: Member, directory: Path, own_name: str) -> bool:
             session.head(f"https://{member.peer_endpoint}/"),
         ):
             return True
-    except (aiohttp.ClientError, OSError, PeerError):
+    except aiohttp.ClientError, OSError, PeerError:
         return False
 
 

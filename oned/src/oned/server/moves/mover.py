@@ -1,7 +1,5 @@
 """Carries out pending moves, the address changes from ``oned move``, in a running server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -9,9 +7,9 @@ from functools import partial
 
 import structlog
 
-from oned.background import until_tick
+from oned.base.background import until_tick
+from oned.base.errors import OnedError
 from oned.config import Environment
-from oned.errors import OnedError
 from oned.fitness.impairments import Finding, listed
 from oned.fitness.probe import Probe
 from oned.fitness.problems import MOVE_PENDING, SERVER_ENDPOINT

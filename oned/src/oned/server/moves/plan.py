@@ -3,8 +3,6 @@
 A move is pending in a file of the state directory until the zone has committed it.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -14,8 +12,8 @@ from urllib.parse import urlsplit
 
 import msgspec
 
+from oned.base.errors import ConfigError
 from oned.config import Environment, kinds
-from oned.errors import ConfigError
 from oned.net.pki.files import PRIVATE, write
 from oned.raft.types import Configuration, Member
 

@@ -4,8 +4,6 @@ The address is a floating IP, or an EndpointSlice on Kubernetes. A leader that c
 EndpointSlice sends its peers a *failure ID*, which asks them to check too.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Tries the clients' path: a call to the API through a floating IP. It carries no login."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import ssl
@@ -12,8 +10,8 @@ from ipaddress import ip_address
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from oned.base.errors import StorageError
 from oned.config import Config
-from oned.errors import StorageError
 from oned.fitness.floating_ip import Attempt
 from oned.model.tables.entry import Reader
 from oned.model.zones import Zone

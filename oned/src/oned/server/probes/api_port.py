@@ -3,15 +3,13 @@
 Followers forward every change to that port of the leader.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from oned.background import until_tick
+from oned.base.background import until_tick
 from oned.fitness.impairments import API_PORT, Finding, listed
 from oned.fitness.probe import Probe
 from oned.net.resolver import SERVERS

@@ -4,8 +4,6 @@ The operator reports its schedule through the API. The package's nightly job has
 work without a leader, so it leaves a file on its server.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time
@@ -13,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 
-from oned.background import until_tick
+from oned.base.background import until_tick
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.fitness.problems import BACKUP

@@ -1,7 +1,5 @@
 """Creates a server's probes: the periodic checks of its machine, files and settings."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from oned.api.server import ApiServer

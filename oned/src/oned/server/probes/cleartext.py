@@ -1,7 +1,5 @@
 """Notices requests that other machines send over plain HTTP: each carries a password or a login."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping
 
 import structlog

@@ -1,11 +1,9 @@
 """Reports the lasting problems that follow from this server's status and settings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from oned.advice import here
+from oned.base.advice import here
 from oned.fitness import conditions, problems, remedies
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe

@@ -1,7 +1,5 @@
 """Reports a zone whose stored credentials are not protected, or not all of them yet."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 
 from oned.fitness.impairments import Finding

@@ -1,7 +1,5 @@
 """Reports a database that was damaged and replaced, because its disk is suspect."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Finds that this server has run out of file descriptors, which makes other probes fail too."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator, Mapping

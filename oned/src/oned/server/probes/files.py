@@ -1,7 +1,5 @@
 """Reads files for probes, away from the event loop, and parses them only when they change."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading
@@ -11,16 +9,13 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
-from typing import Generic, TypeVar
 
 from oned.net import descriptors
-
-T = TypeVar("T")
 
 HANG_SECONDS = 5.0
 
 
-class Background(Generic[T]):
+class Background[T]:
     """Runs one job at a time in a daemon thread, so that a dead mount cannot delay the exit."""
 
     def __init__(self) -> None:
@@ -56,7 +51,7 @@ def _run_jobs(queue: SimpleQueue[Callable[[], None] | None]) -> None:
         del job  # It may refer to the ``Background``, whose collection ends this thread.
 
 
-def _complete(future: asyncio.Future[T], work: Callable[[], T]) -> None:
+def _complete[T](future: asyncio.Future[T], work: Callable[[], T]) -> None:
     """Call ``work`` in this thread, and pass its result or exception to ``future`` on its loop."""
     try:
         finish = partial(future.set_result, work())
@@ -66,7 +61,7 @@ def _complete(future: asyncio.Future[T], work: Callable[[], T]) -> None:
         future.get_loop().call_soon_threadsafe(finish)
 
 
-class Watched(Generic[T]):
+class Watched[T]:
     """Caches the result of ``read`` for a file, which may be missing, until the file changes."""
 
     def __init__(self, path: Path, read: Callable[[Path], T]) -> None:
@@ -96,7 +91,7 @@ def why_unreadable(path: Path) -> str:
     """Return "is missing", "cannot be read" or "is empty", or "" for a usable file. This blocks."""
     try:
         size = path.stat().st_size
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return "is missing"
     except OSError:
         return "cannot be read"

@@ -1,12 +1,10 @@
 """Finds out whether LDAP and the OpenID Connect provider answer, before a login needs them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 from oned.fitness.impairments import Finding, listed
 from oned.fitness.probe import Probe
 from oned.fitness.problems import IDENTITY_PROVIDER

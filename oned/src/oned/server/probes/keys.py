@@ -4,8 +4,6 @@
 follows the server's name. A notice is reported too, but does not count against the server.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from collections import Counter
@@ -14,8 +12,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
+from oned.base.errors import ConfigError, StorageError
 from oned.config import Environment, ldap
-from oned.errors import ConfigError, StorageError
 from oned.fitness.impairments import KEY, Finding, listed
 from oned.model.common import sealing
 from oned.model.pools import search

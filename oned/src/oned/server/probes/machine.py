@@ -1,7 +1,5 @@
 """Measures the CPU and the database's disk, in threads: the event loop is late when it is busy."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """Reports a copy in MySQL that is behind."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from oned.fitness.impairments import Finding

@@ -4,8 +4,6 @@ A name's *remembered* addresses are the IPs from its last successful lookup, whi
 DNS fails. Servers send each other their facts once a second.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Each round of questions goes to ``oned.fitness.floating_ip``, which evaluates the answers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Reports the problems of hosts, datastores, networks, VMs and their backups."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 

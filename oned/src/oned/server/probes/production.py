@@ -3,16 +3,14 @@
 The probes ``credentials`` and ``sealing`` cover two protections, and this one the others.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from oned.advice import LOCAL
-from oned.background import until_tick
+from oned.base.advice import LOCAL
+from oned.base.background import until_tick
 from oned.config import Config, Environment, profile
 from oned.config.installation import installation_of
 from oned.fitness import problems, remedies

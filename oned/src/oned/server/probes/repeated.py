@@ -5,20 +5,15 @@ and ends on one after the other. That must not move the leader. So the first ser
 impaired for a moment, and a leader can be told to check more often before it reports.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
-from oned.background import until_tick
+from oned.base.background import until_tick
 from oned.fitness.impairments import Finding, Impairment, Severity
 from oned.fitness.probe import Probe
-
-F = TypeVar("F")
 
 FAILURES = 2
 """This many checks in a row must find a fault."""
@@ -32,7 +27,7 @@ With the time that a leader waits anyway, it still hands over within ten seconds
 """
 
 
-class Repeated(Probe[F]):
+class Repeated[F](Probe[F]):
     """Runs ``check`` again and again.
 
     Attributes:

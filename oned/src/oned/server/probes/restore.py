@@ -3,12 +3,10 @@
 After a restore, the zone *compares* its database with what is really on its hosts and datastores.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator, Mapping
 
-from oned.background import until_tick
+from oned.base.background import until_tick
 from oned.fitness import problems
 from oned.fitness.impairments import NAMES_SHOWN, Finding
 from oned.fitness.probe import Probe

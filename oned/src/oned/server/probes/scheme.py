@@ -3,8 +3,6 @@
 Each server reports the scheme that it wants, and the leader stores it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -12,9 +10,9 @@ from urllib.parse import urlsplit
 
 import structlog
 
-from oned.background import until_tick
+from oned.base.background import until_tick
+from oned.base.errors import OnedError
 from oned.config import Config
-from oned.errors import OnedError
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model.calls.failures import Failure

@@ -1,7 +1,5 @@
 """Finds out whether this server has the scripts of the zone's hooks."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping

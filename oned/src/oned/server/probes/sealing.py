@@ -1,12 +1,10 @@
 """Reports a server without a sealing key, which encrypts backups with the zone's keys in them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from oned.background import until_tick
+from oned.base.background import until_tick
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.fitness.problems import UNSEALED

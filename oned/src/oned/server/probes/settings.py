@@ -1,7 +1,5 @@
 """Compares the settings that affect the results of API calls with those of the other servers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping
 

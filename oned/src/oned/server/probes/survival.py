@@ -1,7 +1,5 @@
 """Reports the VMs that should restart if their host fails, but could not."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from functools import partial

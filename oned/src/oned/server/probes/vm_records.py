@@ -1,7 +1,5 @@
 """Reports VMs whose record, the copy of their definition beside their disks, is unwritable."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.fitness import problems

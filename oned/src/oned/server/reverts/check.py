@@ -7,8 +7,6 @@ proves a revert, and the zone then begins a new history, as after a restore.
 A server that has followed another leader since it started checks nothing, so no failover waits.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
@@ -17,10 +15,10 @@ from typing import Protocol
 
 import structlog
 
-from oned.constants import LEVEL
+from oned.base.constants import LEVEL
+from oned.base.errors import StorageError, describe
 from oned.controller.tasks import Tasks
 from oned.controller.witnesses import Witnesses
-from oned.errors import StorageError, describe
 from oned.leader_hooks.witness import ClusterWitness
 from oned.model import activation
 from oned.model.activation import Phase
@@ -30,7 +28,7 @@ from oned.node import Node
 from oned.raft.types import Term
 from oned.resources.zone.restores import original, reverts
 from oned.resources.zone.restores.future import Future
-from oned.server import later_data
+from oned.server import lost_changes
 from oned.transactions.changes import Changes
 
 HOSTS_SECONDS = 5.0
@@ -196,7 +194,7 @@ class RevertCheck:
         store = self._node.store
         config = self._changes.services.config
         warnings: list[str] = []
-        search = later_data.Search(store, warnings)
+        search = lost_changes.Search(store, warnings)
         future = search.future = Future.after(store, kept)
         try:
             async with asyncio.timeout(ARCHIVE_SECONDS):

@@ -1,7 +1,5 @@
 """Adapts a backup's oned.conf and oned.env to the machine that restores it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 

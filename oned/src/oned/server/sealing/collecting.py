@@ -6,8 +6,6 @@ A symbolic link is stored as the file that it points to, which a new machine may
 own peer key is never collected, nor is the recovery key.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat
@@ -124,7 +122,7 @@ class Collector:
             return
         try:
             children = self._read(name, path)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return
         except OSError as error:
             self.left_out[name] = str(error.strerror)

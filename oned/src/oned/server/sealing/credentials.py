@@ -1,7 +1,5 @@
 """Creates what a restored first server needs and no backup has: its certificate, and a login."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import uuid

@@ -5,8 +5,6 @@ have it. So root encrypts the CA to the recovery key, and the CA's port hands th
 ``authority`` is the CA's directory.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path

@@ -5,8 +5,6 @@ must not bring back a key that was replaced after a leak. Any other machine gets
 becomes a server of the zone only with its certificate, so an interrupted restore can be repeated.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -17,9 +15,9 @@ from urllib.parse import urlsplit
 from cryptography import x509
 from msgspec.structs import replace
 
-from oned import textfiles
+from oned.base import textfiles
+from oned.base.errors import JoinError, OnedError, StorageError
 from oned.config import Config, environment_file, for_member, load_environment, parse_config
-from oned.errors import JoinError, OnedError, StorageError
 from oned.net import pki
 from oned.net.endpoint import is_own, located
 from oned.net.pki.files import PRIVATE

@@ -3,16 +3,14 @@
 A name, such as ``etc/oned.conf`` or ``ssh/config``, begins with a key of ``Layout.folders``.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from oned.base.errors import ConfigError
 from oned.config import Config, Environment, ldap
-from oned.errors import ConfigError
 
 SETTINGS = "etc/oned.conf"
 VARIABLES = "etc/oned.env"

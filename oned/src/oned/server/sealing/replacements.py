@@ -1,7 +1,5 @@
 """Writes restored files, keeps those that they replace, and undoes all of it after a failure."""
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections.abc import Iterator
@@ -10,7 +8,7 @@ from itertools import count
 from pathlib import Path
 from typing import Self
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.net.pki.files import resolved
 from oned.storage.engine import sync_path
 from oned.storage.sealed.backups import File

@@ -3,9 +3,7 @@
 They are found through ``ONE_AUTH``, which may name the login of the user who takes the backup.
 """
 
-from __future__ import annotations
-
-from oned import textfiles
+from oned.base import textfiles
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User
 from oned.model.common import sealing

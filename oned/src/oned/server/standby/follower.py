@@ -4,8 +4,6 @@ The standby's position, a ``Standby``, is the last entry that it has applied. If
 from there, it *starts again* from a base, a snapshot in the archive.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence
@@ -16,9 +14,9 @@ from typing import Any, cast
 import structlog
 
 from oned.agent.protocol import Query, Result
-from oned.background import Supervisor
+from oned.base.background import Supervisor
+from oned.base.errors import OnedError, Rejected, StorageError
 from oned.config.archive import ArchiveSettings
-from oned.errors import OnedError, Rejected, StorageError
 from oned.model import standby
 from oned.model.calls.failures import Failure
 from oned.model.standby import Standby

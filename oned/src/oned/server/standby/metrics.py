@@ -1,14 +1,12 @@
 """Metrics of standbys and takeovers. Their names are public: see ``docs/reference/metrics.md``."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from prometheus_client import CollectorRegistry, Gauge
 
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from oned.model import activation, standby, takeover
 from oned.model.tables.entry import Reader
 

@@ -10,14 +10,12 @@ A history gets a new *archive branch*, with a folder of its own, if the database
 time without a restore.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
+from oned.base.errors import StorageError
 from oned.config.archive import ArchiveSettings
-from oned.errors import StorageError
 from oned.storage import snapshot
 from oned.storage.archive import local_log, retention, segments, timestamps
 from oned.storage.archive.catalog import History, Name, Point, Segment

@@ -3,8 +3,6 @@
 Times are microseconds since the Unix epoch.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, field

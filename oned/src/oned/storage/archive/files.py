@@ -1,21 +1,17 @@
 """Lists, stores, fetches and deletes the files of an archive."""
 
-from __future__ import annotations
-
 import re
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage import locations, snapshot
 from oned.storage.archive import catalog
 from oned.storage.archive.catalog import Base, File, History, Name, Segment
 from oned.storage.sealed import envelope
 from oned.storage.sealed.keys import NO_KEYS, Keyring
 
-_F = TypeVar("_F", Base, Segment)
 _FOLDERS = ("base", "log")
 _UNFINISHED = re.compile(r"\..+\.(bck|gz)\.[0-9a-f]{8}")
 """Matches the temporary name of a file that is being written to a directory."""
@@ -56,7 +52,7 @@ class Archive:
             (history for history in histories if history.runs), key=lambda history: history.until_us
         )
 
-    def seal(self, name: Name, file: _F, path: Path) -> _F:
+    def seal[F: (Base, Segment)](self, name: Name, file: F, path: Path) -> F:
         """Seal the local file ``path`` in place, and return ``file`` with the new checksum."""
         envelope.seal(path, path, self._keyring.sealing_key(), purpose=_purpose(name, file))
         return file._replace(sha256=snapshot.checksum(path))

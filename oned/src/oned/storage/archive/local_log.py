@@ -1,12 +1,10 @@
 """Reads the applied entries of a running server's log from another process."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.model.accounts import protection
 from oned.model.tables import zone_history
 from oned.model.tables.entry import stamp_of

@@ -4,13 +4,11 @@ A ``Route`` names the base (a snapshot) to start from, and the segments (files o
 it. A ``Point`` identifies an entry by index, term and CRC.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.raft.types import Index
 from oned.raft.writes import Write
 from oned.storage.archive import segments

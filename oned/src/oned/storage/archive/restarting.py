@@ -7,17 +7,14 @@ standby is marked as partial in between, and a new leader compares again.
 
 # ruff: noqa: S608  # names of tables and columns are constants
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Generator, Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import TypeAlias
 
 from oned.agent.backoff import Backoff
-from oned.clock_and_rng import SYSTEM
-from oned.errors import StorageError
+from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import StorageError
 from oned.model import standby, zones
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import users
@@ -42,7 +39,7 @@ BATCH_CHARACTERS = 512 * 1024
 RETRY_SECONDS = (5.0, 3600.0)
 """The first and the longest pause before a base that has failed is fetched again."""
 
-_Keys: TypeAlias = dict[str, tuple[set[Row], set[Row]]]
+type _Keys = dict[str, tuple[set[Row], set[Row]]]
 """For each table, the keys of the rows to delete, and of those to insert."""
 
 
@@ -56,7 +53,7 @@ class Restart:
         self._database = database
         self._folder = scratch / "restart"
         self._copy = self._folder / "one.db"
-        self._batches: Generator[Batch, None, None] | None = None
+        self._batches: Generator[Batch] | None = None
         self._sent: tuple[Standby, Batch] | None = None
         self._failed: tuple[object, str] | None = None
         self._pause = self._retry_at = 0.0
@@ -164,9 +161,7 @@ class Restart:
                 raise StorageError(f"no base leads to entry {at_least}")
             return Point(*store.last())
 
-    def _differences(
-        self, route: Route, end: Point, after: Standby
-    ) -> Generator[Batch, None, None]:
+    def _differences(self, route: Route, end: Point, after: Standby) -> Generator[Batch]:
         """Yield batches of statements that make the standby's tables equal to the copy's.
 
         The last batch moves the standby's position to ``end``. Earlier ones mark it as partial.

@@ -1,7 +1,5 @@
 """Decides when an archive needs a new snapshot, and which of its files have expired."""
 
-from __future__ import annotations
-
 from itertools import takewhile
 
 from oned.config.archive import ArchiveSettings

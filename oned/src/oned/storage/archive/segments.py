@@ -1,7 +1,5 @@
 """Log entries as a file: gzip of JSON lines, a header and then one line for each entry."""
 
-from __future__ import annotations
-
 import gzip
 import zlib
 from collections.abc import Sequence
@@ -10,7 +8,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from oned.errors import NewerRelease, StorageError
+from oned.base.errors import NewerRelease, StorageError
 from oned.raft.types import Entry, Index, Term
 from oned.storage.archive.catalog import Point
 from oned.storage.server_state import decode_configuration, encode_configuration

@@ -1,7 +1,5 @@
 """Reads the entries after a standby's position from its primary's archive, without changing it."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections import deque
 from contextlib import closing
@@ -9,7 +7,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from oned.errors import NewerRelease, StorageError
+from oned.base.errors import NewerRelease, StorageError
 from oned.model.tables import entry
 from oned.model.tables.row_changes import subject
 from oned.resources.zone.standby.following import Archived

@@ -3,13 +3,11 @@
 A *restore route* is the history, run and base from which a target can be restored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from oned.errors import ConfigError, StorageError
+from oned.base.errors import ConfigError, StorageError
 from oned.storage.archive import timestamps
 from oned.storage.archive.catalog import Base, History, Run
 

@@ -1,7 +1,5 @@
 """Parses and formats times, which are microseconds since the epoch."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterable

@@ -1,11 +1,9 @@
 """Takes base snapshots and deletes expired files. Safe to kill at any point."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
+from oned.base.errors import StorageError
 from oned.config.archive import ArchiveSettings
-from oned.errors import StorageError
 from oned.storage import snapshot
 from oned.storage.archive import local_log, retention, timestamps
 from oned.storage.archive.catalog import Base, History, Name

@@ -4,19 +4,16 @@ A hanging mount, a slow bucket or compression cannot block the server, which can
 time by killing the process. The process exits at the end of its input, and so with its server.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeAlias
 
 import msgspec
 
+from oned.base.errors import StorageError
 from oned.config.archive import ArchiveSettings
-from oned.errors import StorageError
 from oned.model.standby import Standby
 from oned.storage.archive import timestamps, upkeep
 from oned.storage.archive.appending import Appender, Progress
@@ -79,7 +76,7 @@ class StartAgain(_Job, tag=True):
         return self.after.history
 
 
-Job: TypeAlias = Append | KeepUp | Read | StartAgain
+type Job = Append | KeepUp | Read | StartAgain
 
 
 class Reply(msgspec.Struct):

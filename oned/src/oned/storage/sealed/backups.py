@@ -4,14 +4,12 @@ Besides the database, a sealed backup has a manifest with the files of the zone'
 its keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 
 import msgspec
 
-from oned.errors import StorageError
+from oned.base.errors import StorageError
 from oned.storage.sealed import envelope
 from oned.storage.sealed.keys import FOLDER, Keyring, RecoveryKey, SealingKey
 
@@ -113,7 +111,7 @@ def read_deposit(deposit: bytes, key: RecoveryKey) -> dict[str, File] | None:
 
     try:
         return msgspec.json.decode(pyrage.decrypt(deposit, key.identities), type=dict[str, File])
-    except (pyrage.DecryptError, OSError, msgspec.MsgspecError):
+    except pyrage.DecryptError, OSError, msgspec.MsgspecError:
         return None
 
 

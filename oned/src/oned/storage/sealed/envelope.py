@@ -6,8 +6,6 @@ content's checksum and purpose. Anyone can encrypt to a recipient, so nothing bu
 is parsed before the signature is verified.
 """
 
-from __future__ import annotations
-
 import io
 import shutil
 import tarfile
@@ -20,7 +18,7 @@ from typing import IO, Self
 import msgspec
 from cryptography.exceptions import InvalidSignature
 
-from oned.errors import NewerRelease, StorageError
+from oned.base.errors import NewerRelease, StorageError
 from oned.storage import snapshot
 from oned.storage.engine import replacing, translated
 from oned.storage.sealed.keys import KeyMissing, RecoveryKey, SealingKey
@@ -105,7 +103,7 @@ def unseal(path: Path, target: Path, key: RecoveryKey, *, purpose: str) -> bytes
                 file.truncate(size)
             if snapshot.checksum(temporary) != label.sha256:
                 raise _forged(path.name)
-    except (tarfile.TarError, msgspec.MsgspecError):
+    except tarfile.TarError, msgspec.MsgspecError:
         raise _forged(path.name) from None
     except OSError as error:
         raise translated(error, f"unseal {path.name}") from error

@@ -3,8 +3,6 @@
 No error quotes a key file's content.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass, field
@@ -15,8 +13,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
-from oned import textfiles
-from oned.errors import StorageError
+from oned.base import textfiles
+from oned.base.errors import StorageError
 from oned.storage.engine import sync_path, translated
 
 FOLDER = "sealing"
@@ -199,7 +197,7 @@ class Keyring:
         """Return True if the key folder has the file ``name``, or exists but cannot be searched."""
         try:
             return bool(self.folder and Path(self.folder, name).lstat())
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return False
         except OSError:
             return os.path.lexists(self.folder)

@@ -3,8 +3,6 @@
 The report lets the zone's servers warn of failed or overdue backups themselves.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from onezone_operator.models.base import timestamp

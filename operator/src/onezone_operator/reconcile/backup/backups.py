@@ -6,8 +6,6 @@ rest of the plan continues while a Job runs. The planners change nothing: each r
 None if there is nothing to do.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import datetime
 from typing import Any

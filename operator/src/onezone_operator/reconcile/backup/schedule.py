@@ -1,7 +1,5 @@
 """Computes when scheduled backups are due, and which of them have expired."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -87,7 +85,7 @@ def kept(
     """
     try:
         zone: ZoneInfo | None = ZoneInfo(time_zone)
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         zone = None
     successful = [
         (datetime.fromisoformat(backup.scheduled_for), backup.name)

@@ -4,8 +4,6 @@ A restored master takes its slaves' newer accounts, unless the task sets rollBac
 preview tells the user what it will do.
 """
 
-from __future__ import annotations
-
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 

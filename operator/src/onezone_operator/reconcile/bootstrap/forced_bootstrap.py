@@ -6,8 +6,6 @@ and a request in the ConfigMap names the server to rebuild on. It starts first; 
 rename their old databases and join empty. Volumes are kept.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -441,7 +439,7 @@ def _plan_abandoned(
     try:
         fields = json.loads(live_request(zone, observed) or "{}")
         abandoned = ForcedBootstrap(fields["id"], fields["server"], fields["source"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None
     if not abandoned.server or not diagnosis.is_quorate:
         return None

@@ -5,8 +5,6 @@ from a backup. Nothing is stored: each reconciliation derives the phase from the
 annotation. Until the approval, a zone has neither Secrets nor volumes.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.bootstrap import (
     ImportFinding,

@@ -3,8 +3,6 @@
 *Opening* rebuilds a copy as a separate, inactive zone.
 """
 
-from __future__ import annotations
-
 from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask

@@ -3,8 +3,6 @@
 The archive of a zone's log can hold several histories (timelines): each restore begins a new one.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from onezone_operator.models.observed import ServerReport

@@ -4,8 +4,6 @@ The first server restores the backup before it starts, as in a Restore task (``f
 That happens only once: a server that later loses its volume joins like any other.
 """
 
-from __future__ import annotations
-
 import json
 
 from onezone_operator import naming

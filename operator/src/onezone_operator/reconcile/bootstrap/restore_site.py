@@ -4,8 +4,6 @@ With storage that is tied to a node, no pod could mount both. That must be known
 stops the zone.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedVolume, ObservedZone
 from onezone_operator.reconcile.bootstrap.restore_sources import Source

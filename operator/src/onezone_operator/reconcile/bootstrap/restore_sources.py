@@ -1,7 +1,5 @@
 """Resolves the source of a restore: its URL, and the storage through which a pod reaches it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from onezone_operator.models.backups import BackupStorage

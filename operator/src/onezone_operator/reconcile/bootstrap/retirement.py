@@ -5,8 +5,6 @@ request is not the last one that its volume carried out. So a permanent request 
 if volumes and ConfigMap were restored from different times.
 """
 
-from __future__ import annotations
-
 import json
 
 from onezone_operator import naming
@@ -28,7 +26,7 @@ def retired_request(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
         return data.get(naming.RETIRED_BOOTSTRAP_KEY, "")
     try:
         is_rebuilt = json.loads(request)["server"] == ""
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return ""
     if not is_rebuilt or not diagnosis.is_quorate or keeps_volumes(observed):
         return ""

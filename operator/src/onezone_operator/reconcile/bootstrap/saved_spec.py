@@ -4,8 +4,6 @@ Specs are plain JSON here, as the API server has them. A *stated* field is one t
 OneZone's author has written, and it overrides the saved value.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass

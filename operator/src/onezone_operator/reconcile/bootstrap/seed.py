@@ -4,8 +4,6 @@ A zone is bootstrapped once. The CA's Secret, the status and every volume record
 of them exists, no server may create a database again.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime
 

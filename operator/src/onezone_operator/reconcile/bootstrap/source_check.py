@@ -4,8 +4,6 @@ This check is for backups and archives that may be sealed: encrypted, and readab
 recovery key.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator import naming

@@ -6,8 +6,6 @@ neither keys nor volumes. The original's addresses are restored only once the zo
 shows that the original is gone.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator import naming

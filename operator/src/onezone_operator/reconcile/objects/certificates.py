@@ -5,8 +5,6 @@ dropped. Each waits until every member confirms the one before in its ``/status`
 servers at different times, but any two servers accept each other throughout.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 

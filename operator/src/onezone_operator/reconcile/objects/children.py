@@ -1,7 +1,5 @@
 """Plans the objects that are built from the spec, such as Services and the StatefulSet."""
 
-from __future__ import annotations
-
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.objects.console import wants_ready_only

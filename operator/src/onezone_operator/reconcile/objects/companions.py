@@ -4,8 +4,6 @@ They are planned after the servers, so that their failures block nothing else. T
 an active zone. While the zone has no leader, they are left as they are.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime, timedelta

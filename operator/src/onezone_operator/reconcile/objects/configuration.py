@@ -4,8 +4,6 @@ A ``spec.config`` that is invalid or not allowed is never written. The zone keep
 it has, and is managed as usual in every other respect.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from onezone_operator import naming

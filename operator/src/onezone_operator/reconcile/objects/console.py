@@ -4,8 +4,6 @@ Ingresses are not watched, so that only zones that have one need access to them.
 written before each step, and names the Ingress for as long as it may exist.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.console import ConsoleStatus
 from onezone_operator.models.observed import Manifest, ObjectKey, ObservedZone

@@ -1,7 +1,5 @@
 """Plans the writes that bring objects back to their manifests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from onezone_operator.models.observed import Manifest, ObservedZone

@@ -1,7 +1,5 @@
 """Detects foreign objects, which have a name that a zone needs but do not belong to it."""
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone

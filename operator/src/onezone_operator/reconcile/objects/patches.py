@@ -4,8 +4,6 @@ A dual-stack leader Service has one EndpointSlice for each IP family. The functi
 ``Step`` for the caller to execute, or None if there is nothing to do.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from onezone_operator import naming

@@ -1,7 +1,5 @@
 """Finds the backup storages that NetworkPolicies must allow, and the policies to delete."""
 
-from __future__ import annotations
-
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone

@@ -4,8 +4,6 @@ The StatefulSet always retains its PVCs. It is a derived object, and deleting or
 not destroy data.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.inventory import VOLUME
 from onezone_operator.models.observed import ObservedZone

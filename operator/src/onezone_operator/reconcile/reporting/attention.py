@@ -1,7 +1,5 @@
 """Lists what a person must do for a zone. ``kubectl get`` shows the first, and the plugin all."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from onezone_operator import naming

@@ -5,8 +5,6 @@ reconciliation has planned, and ``diagnosis`` names the zone's Raft leader, its 
 health.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Evaluates the condition AllServersFit, which no other condition and no step depends on."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

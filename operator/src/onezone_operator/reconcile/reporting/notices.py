@@ -3,8 +3,6 @@
 Steps have their own Events (``Step.notice``).
 """
 
-from __future__ import annotations
-
 from onezone_operator.models.status import Condition, OneZoneStatus
 from onezone_operator.reconcile.profile import CONDITION as KEY
 from onezone_operator.reconcile.profile import IN_CLUSTER, UNSAFE

@@ -4,8 +4,6 @@ A *planned change* begins with a new spec, or when the operator takes a server o
 It ends when the zone is ready, or at the first sign of trouble. ``notices`` warns only outside one.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from onezone_operator.models.observed import ObservedZone
@@ -13,7 +11,7 @@ from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.reconcile.quorum import Health
 from onezone_operator.reconcile.steps import HandOver, RemoveMember, ReplacePod, Step, Wait
 
-PATIENCE = timedelta(minutes=5)
+MAX_WAIT = timedelta(minutes=5)
 """A zone that is not ready this long after the operator's last step is in trouble."""
 
 _AWAITS_SERVERS = frozenset(
@@ -58,11 +56,11 @@ def _has_trouble(
 
 
 def _is_overdue(status: OneZoneStatus, now: datetime) -> bool:
-    """Return True if the last step was more than ``PATIENCE`` ago.
+    """Return True if the last step was more than ``MAX_WAIT`` ago.
 
     The first database has no deadline: a restore or an import takes as long as its data needs.
     """
     is_loading = not status.bootstrapped and status.holds("CertificatesReady")
     if is_loading or not status.history:
         return False
-    return now - datetime.fromisoformat(status.history[-1].time) > PATIENCE
+    return now - datetime.fromisoformat(status.history[-1].time) > MAX_WAIT

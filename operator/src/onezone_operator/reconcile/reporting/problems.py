@@ -1,7 +1,5 @@
 """Builds ``status.problems``: the zone's unresolved problems, as its servers report them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Replaces the servers' advice for bare metal by what works on Kubernetes."""
 
-from __future__ import annotations
-
 from onezone_operator.models.onezone import OneZone
 
 _REMEDIES = {

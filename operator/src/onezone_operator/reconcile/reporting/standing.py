@@ -8,8 +8,6 @@ cannot hide one.
 ``step`` is the action that this reconciliation has planned.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta

@@ -5,8 +5,6 @@ Values that keep changing (lag, last contact) are rounded, so that a stable zone
 rewritten.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from onezone_operator import naming

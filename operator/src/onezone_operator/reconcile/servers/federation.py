@@ -7,8 +7,6 @@ into the Secret.
 A zone joins with a token from the Secret that spec.federation names.
 """
 
-from __future__ import annotations
-
 from onezone_operator.models.federation import FederationStatus
 from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone

@@ -4,8 +4,6 @@ The user requests it, and can undo it at any time. Only as many servers are fenc
 spare, unless an annotation overrides that.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone

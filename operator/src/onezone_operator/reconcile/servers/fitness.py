@@ -5,8 +5,6 @@ the operator, unless an administrator keeps it as the leader despite them. Fitne
 step: it only decides which pod is replaced first, and which server leads next.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

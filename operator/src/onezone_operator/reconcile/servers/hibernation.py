@@ -5,8 +5,6 @@ the first server is the last to go. Waking needs no step of its own: members wit
 back, all at once.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator import naming

@@ -5,8 +5,6 @@ the zone, not in oned.conf. So it applies to every leader and to servers that we
 released without a restart.
 """
 
-from __future__ import annotations
-
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import LevelStatus

@@ -4,8 +4,6 @@ The leader, the operator and Kubernetes must all agree. So a crash loop, a drain
 or a partitioned operator never counts.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from onezone_operator import naming

@@ -4,8 +4,6 @@ Kubernetes keeps a deleted PVC for as long as its pod exists, so stopping that p
 data. Only a replacement, which ``reconcile.healing`` requests, may do that.
 """
 
-from __future__ import annotations
-
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedVolume, ObservedZone
 from onezone_operator.models.onezone import OneZone

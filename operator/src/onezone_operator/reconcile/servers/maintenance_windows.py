@@ -3,8 +3,6 @@
 An invalid window never opens, and the result says why.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

@@ -5,8 +5,6 @@ unfinished step, and is completed before ``spec.replicas`` is considered. So cha
 finishes the step that is in progress.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from onezone_operator import naming

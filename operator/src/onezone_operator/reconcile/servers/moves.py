@@ -5,8 +5,6 @@ move* deletes a pod so that it is scheduled elsewhere. Each attempt is recorded 
 first.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 

@@ -9,8 +9,6 @@ stays while nodes come and go, and is lifted only after a server has waited for 
 The scheduler enforces it even while the operator is down.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

@@ -6,8 +6,6 @@ calls that arrive on the old route. If the transfer fails, it keeps its pod. A l
 get leadership back at once transfers it only as it stops.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from onezone_operator import naming

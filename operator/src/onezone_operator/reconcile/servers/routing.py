@@ -5,8 +5,6 @@ the leader writes it itself, within moments. The operator only repairs a route t
 Unlike a leader, it may also lower the route's term, after the volumes were rolled back.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 

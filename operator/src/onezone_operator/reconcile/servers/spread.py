@@ -1,7 +1,5 @@
 """Evaluates the condition ServersSpread: whether one failure domain holds a majority."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from onezone_operator.models.nodes import AVAILABILITY_ZONE, HOSTNAME

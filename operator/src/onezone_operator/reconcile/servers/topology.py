@@ -3,8 +3,6 @@
 A *failure domain* is the set of nodes with the same value of a label, the key.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from functools import cached_property

@@ -5,8 +5,6 @@ running version is what the servers report, or the StatefulSet's image if none a
 image is not written to the StatefulSet at all, so that a lost pod is not recreated with it.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 
@@ -26,6 +24,7 @@ LOG_FORMATS: dict[tuple[int, int], int] = {
     (0, 5): 2,
     (0, 6): 2,
     (0, 7): 2,
+    (0, 8): 2,
 }
 """The log and database format of each minor version.
 
@@ -39,6 +38,7 @@ ZONE_LEVELS: dict[tuple[int, int], int] = {
     (0, 5): 6,
     (0, 6): 7,
     (0, 7): 8,
+    (0, 8): 8,
 }
 """The highest zone level that a minor version can open."""
 

@@ -9,8 +9,6 @@ A new storage class, or a size to which Kubernetes refuses to expand, only chang
 Servers get it when they are replaced (OneZoneTask ReplaceServer).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from onezone_operator import naming

@@ -3,8 +3,6 @@
 A ``Link`` has what a companion must know about its zone, such as IDs, endpoints and the Raft term.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass

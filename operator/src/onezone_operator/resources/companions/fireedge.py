@@ -4,8 +4,6 @@ After the first login it ignores its settings: it calls the ENDPOINT in the zone
 subscribes at port 2101 of that host. Its pods resolve that host to the zone's own Service.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

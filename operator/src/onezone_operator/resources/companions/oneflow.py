@@ -1,7 +1,5 @@
 """Describes how OneFlow runs: in at most one pod, which is restarted after each election."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

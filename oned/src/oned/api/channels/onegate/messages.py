@@ -1,7 +1,5 @@
 """A guest's request and its reply, in the form that a follower exchanges with the leader."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from oned.api.peer_calls import Procedure

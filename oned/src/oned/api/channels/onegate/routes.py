@@ -5,8 +5,6 @@ Any server serves reads, and updates go to the leader. A guest acts as its VM's 
 ``work`` holds the client's address, and the account that is charged for the request's CPU time.
 """
 
-from __future__ import annotations
-
 import hmac
 import re
 from dataclasses import replace
@@ -23,7 +21,7 @@ from oned.api.freshness import REMOVED, Tables
 from oned.api.logins.authenticator import LacksKey
 from oned.api.peer_calls import PeerFailure
 from oned.api.services import Services
-from oned.errors import ProposalError, StorageError, TemplateError
+from oned.base.errors import ProposalError, StorageError, TemplateError
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import denials
 from oned.model.audit import describing

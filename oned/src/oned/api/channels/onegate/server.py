@@ -3,8 +3,6 @@
 The port has its own connection limits, so that guests cannot crowd out the main API.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from urllib.parse import parse_qsl
 

@@ -1,13 +1,11 @@
 """Parses a guest's update of its VM, and rejects attributes that guests may not change."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 
 from oned.api.channels.http_access import Refusal
+from oned.base.errors import TemplateError
 from oned.config import Config
-from oned.errors import TemplateError
 from oned.resources.vms import attributes
 from oned.template import Template
 

@@ -3,11 +3,9 @@
 Each document is an excerpt of what the main API shows to the owner of the guest's VM.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 from lxml import etree
 
@@ -23,7 +21,7 @@ from oned.resources.vms.model import Vm
 from oned.transactions import slicing
 from oned.transactions.fair_scheduling import pause
 
-Json: TypeAlias = dict[str, Any]
+type Json = dict[str, Any]
 
 _OF_NIC = (
     *("IP", "IP6", "IP6_LINK", "IP6_ULA", "IP6_GLOBAL", "NETWORK", "MAC", "NAME", "PARENT"),

@@ -1,7 +1,5 @@
 """Remembers the sessions that an LDAP directory has accepted, by their keyed hash."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from typing import NamedTuple
 from urllib.parse import quote, unquote

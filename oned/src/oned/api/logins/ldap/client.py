@@ -6,8 +6,6 @@ The functions block, and the module is imported at its first use.
 is resolved.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -17,8 +15,8 @@ from typing import Any
 import structlog
 
 from oned.agent.trust import client_context
+from oned.base.errors import describe
 from oned.config import ldap
-from oned.errors import describe
 from oned.resources.accounts.directory_users import Entry, normalize
 
 with warnings.catch_warnings():
@@ -110,7 +108,7 @@ def _answers(server: ldap.Server, folder: Path) -> bool:
         with _connected(server, folder, is_anonymous=True) as link:
             link.bind()
             return link.result["result"] not in (_BUSY, _UNAVAILABLE)
-    except (LDAPException, OSError):
+    except LDAPException, OSError:
         return False
 
 

@@ -1,7 +1,5 @@
 """Verifies OpenID Connect ID tokens, and reads their claims."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

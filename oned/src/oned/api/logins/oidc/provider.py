@@ -3,15 +3,13 @@
 Each request has a timeout, and each answer a size limit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import hashlib
 import re
 import ssl
 from collections.abc import Awaitable
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import quote_plus
 
 import aiohttp
@@ -19,17 +17,15 @@ import msgspec
 from msgspec import Struct
 from yarl import URL
 
-from oned import textfiles
 from oned.agent.trust import client_context
 from oned.api.logins.oidc import claims
 from oned.api.logins.oidc.claims import Claims, Rejected
-from oned.background import Supervisor
-from oned.clock_and_rng import Sources
+from oned.base import textfiles
+from oned.base.background import Supervisor
+from oned.base.clock_and_rng import Sources
 from oned.config.oidc import OidcSettings, is_protected
 from oned.net import fetching
 from oned.net.fetching import FetchError
-
-T = TypeVar("T")
 
 REQUEST_SECONDS = 8.0
 KEPT_SECONDS = 5.0
@@ -233,7 +229,7 @@ class Provider:
                 raise Unavailable("the provider names an endpoint without HTTPS")
         return _Setup(description, secret, context)
 
-    async def _ask(
+    async def _ask[T](
         self,
         what: str,
         url: str,
@@ -273,7 +269,7 @@ class Provider:
                 return msgspec.json.decode(body, type=shape)
         except FetchError as error:
             raise Unavailable(f"{what}: {error}") from None
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise Unavailable(f"{what}: the answer is not that of OpenID Connect") from None
         code = _error_in(body)
         if form and response.status < 500 and code in {"invalid_grant", "invalid_code"}:  # noqa: PLR2004
@@ -304,5 +300,5 @@ def _error_in(body: bytes) -> str:
     """Return the OAuth error code in a JSON response body, or "unknown"."""
     try:
         return error_code(msgspec.json.decode(body, type=dict[str, Any]).get("error"))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return error_code(None)

@@ -5,8 +5,6 @@ ASCII without double quotes or backslashes. They then mean the same to a shell w
 copied from a line of JSON or from its decoded value, which is not true of ``shlex.quote``.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator
@@ -14,6 +12,7 @@ from contextlib import suppress
 
 from oned.api.logins.oidc import claims
 from oned.api.logins.oidc.claims import Claims, Rejected
+from oned.base.printable import one_line
 from oned.config.oidc import OidcSettings
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import users
@@ -21,7 +20,6 @@ from oned.model.accounts.groups import Group
 from oned.model.calls.failures import Failure
 from oned.model.pools import objects
 from oned.model.tables.entry import Reader
-from oned.printable import one_line
 from oned.resources.accounts import provider_users
 from oned.resources.accounts.provider_users import MAPPING_KEY
 

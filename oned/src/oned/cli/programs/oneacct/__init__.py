@@ -3,8 +3,6 @@
 The command, which has no subcommands, is in ``commands``.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare import vm_values

@@ -1,7 +1,5 @@
 """``oneacct``: fetches the records of a period, filters them and groups them by owner."""
 
-from __future__ import annotations
-
 import os
 import time
 from dataclasses import replace

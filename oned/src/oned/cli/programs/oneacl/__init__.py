@@ -1,7 +1,5 @@
 """Declares ``oneacl``, which manages access control rules. ``create`` is in ``commands``."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare.program import Column, Command, Program, identity

@@ -1,7 +1,5 @@
 """Builds ``oneacl``, and adds ``create``, which parses an access rule from text."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

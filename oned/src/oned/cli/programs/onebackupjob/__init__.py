@@ -3,8 +3,6 @@
 ``create`` and ``sched-update`` are in ``commands``.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare import ownership

@@ -1,7 +1,5 @@
 """Builds ``onebackupjob``, and adds ``create`` and ``sched-update``."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare import scheduling

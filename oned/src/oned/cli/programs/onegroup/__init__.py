@@ -1,7 +1,5 @@
 """Declares ``onegroup``, which manages groups of users. ``create`` is in ``commands``."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare import quotas

@@ -1,11 +1,10 @@
 """Builds ``onegroup``, and adds ``create``, which also grants the members their rights."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from oned.base.constants import GROUP_CREATES, GROUP_VIEWS
 from oned.cli.command import argument
 from oned.cli.programs.oneacl.commands import encode_rule
 from oned.cli.programs.onegroup import PROGRAM
@@ -13,7 +12,6 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
-from oned.constants import GROUP_CREATES, GROUP_VIEWS
 
 if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session

@@ -3,8 +3,6 @@
 ``show`` and ``log`` are in ``commands``.
 """
 
-from __future__ import annotations
-
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import Argument, TemplateFile, integer
 from oned.cli.declare.program import (

@@ -2,8 +2,6 @@
 
 # ruff: noqa: PLC0415  # --help needs no XML parser
 
-from __future__ import annotations
-
 from base64 import b64decode
 from datetime import datetime
 from typing import TYPE_CHECKING

@@ -6,8 +6,6 @@ commands that the modules ``check``, ``flush``, ``monitoring``, ``prepare`` and 
 prepares a host, and ``root_login`` runs it there. ``compat`` empties hosts in a zone of 0.6.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

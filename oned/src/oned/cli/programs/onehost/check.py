@@ -1,7 +1,5 @@
 """``onehost check``: has the leader check a host, and prints the problems."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """Builds ``onehost``, and adds the commands that are more than one API call."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Empties a host as OpenNebula's clients do, in a zone below level 8, which has no maintenance."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

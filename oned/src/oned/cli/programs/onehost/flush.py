@@ -1,7 +1,5 @@
 """Begins or ends the maintenance of hosts, and prints the progress that the leader reports."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING

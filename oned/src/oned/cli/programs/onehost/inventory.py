@@ -1,7 +1,5 @@
 """The sections of ``onehost show`` about PCI devices and NUMA nodes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare.program import Column, Section

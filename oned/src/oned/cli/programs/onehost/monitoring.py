@@ -1,7 +1,5 @@
 """``onehost monitoring``: prints a host's recent samples of one metric."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 

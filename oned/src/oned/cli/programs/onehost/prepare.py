@@ -1,7 +1,5 @@
 """``onehost prepare``: sets up machines as hosts over SSH, or prints the script that does."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Runs a script on a host as root, with the caller's own ``ssh`` and its settings."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections import defaultdict

@@ -12,8 +12,6 @@ with ``--plan`` it lists what it would do. Each line of its output is ``KIND: TE
 It must never touch the host's interfaces or firewall, or stop a guest.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator
 from shlex import quote

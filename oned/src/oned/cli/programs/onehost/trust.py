@@ -1,7 +1,5 @@
 """``onehost trust`` and ``onehost forget``: add or remove the SSH keys of a machine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial

@@ -5,8 +5,6 @@ with the help of the toolkit's ``retry`` and ``status_line``.
 ``backups`` has the sections about backup images.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The sections of ``oneimage show`` for an image that is a VM's backup."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare.program import Column, Section, amount

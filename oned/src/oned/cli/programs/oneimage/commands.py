@@ -1,7 +1,5 @@
 """Builds ``oneimage``, and adds ``create`` and ``restore``."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.command import argument

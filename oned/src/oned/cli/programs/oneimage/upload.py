@@ -3,8 +3,6 @@
 The file is sent in parts, through a server, to the host that stores the datastore's images.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json
@@ -20,6 +18,7 @@ from oned.agent.execution import progress
 from oned.agent.formats import contents
 from oned.agent.transfers.unpacking import archives
 from oned.agent.transfers.unpacking.readers import Lookahead
+from oned.base.errors import TemplateError
 from oned.cli.client import ApiError, ClientError, UnreachableError, kind_of_status
 from oned.cli.terminal import echo
 from oned.cli.toolkit.outages import is_outage
@@ -27,7 +26,6 @@ from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.retry import Servers
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.status_line import StatusLine
-from oned.errors import TemplateError
 from oned.model.calls.failures import Code, FailureKind
 from oned.template import Template, types
 

@@ -4,8 +4,6 @@ To export an app is to create local images and a VM template from it (``exportin
 app* is the reverse (``publishing``). Continue with ``commands``, which adds these and ``download``.
 """
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

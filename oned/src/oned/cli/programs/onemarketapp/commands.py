@@ -1,7 +1,5 @@
 """Builds ``onemarketapp``, and adds the commands that are several API calls."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import click

@@ -3,8 +3,6 @@
 Such a leader applies the rights of the user who exports the app, not those of its author.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.programs.onetemplate.commands import privileged_attributes

@@ -1,7 +1,5 @@
 """Tracks the objects that one command creates, and deletes them again after an error."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.client import ApiError, ClientError

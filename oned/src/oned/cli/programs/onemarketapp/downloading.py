@@ -1,7 +1,5 @@
 """Downloads the file of a marketplace app to the client's machine."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

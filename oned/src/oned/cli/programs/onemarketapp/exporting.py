@@ -4,19 +4,17 @@ As in OpenNebula, the client does this. An *image app* is one image, optionally 
 A *template app* is a VM template whose disks are other apps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from oned.base.errors import TemplateError
 from oned.cli.declare.values import number
 from oned.cli.programs.onemarketapp import STATE, TYPE, compat
 from oned.cli.programs.onemarketapp.created import Created
 from oned.cli.terminal import echo
 from oned.cli.toolkit import zones
 from oned.cli.toolkit.resource import CommandError, Resource
-from oned.errors import TemplateError
 from oned.template import Template, apps
 from oned.template.apps import NAMING_IMAGE, POSITION
 

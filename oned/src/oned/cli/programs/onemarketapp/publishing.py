@@ -1,7 +1,5 @@
 """Publishes a VM template in a marketplace: one app for the template, and one for each image."""
 
-from __future__ import annotations
-
 import base64
 import secrets
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Removes the secrets from a VM template that is published: everybody can read an app."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING

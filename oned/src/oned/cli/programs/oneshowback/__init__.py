@@ -3,8 +3,6 @@
 The commands are in ``commands``.
 """
 
-from __future__ import annotations
-
 from oned.cli.declare.program import Column, Program
 from oned.cli.declare.values import text
 

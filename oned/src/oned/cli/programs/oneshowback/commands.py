@@ -1,7 +1,5 @@
 """``oneshowback list`` and ``oneshowback calculate``."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@
 template needs, and ``deleting`` reports the images that outlive one.
 """
 
-from __future__ import annotations
-
 from oned.cli.declare import ownership, vm_options
 from oned.cli.declare.parameters import Argument, Flag
 from oned.cli.declare.program import (

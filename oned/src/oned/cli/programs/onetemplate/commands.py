@@ -1,7 +1,5 @@
 """Builds ``onetemplate``, and adds ``delete`` and ``instantiate``, which creates VMs."""
 
-from __future__ import annotations
-
 import functools
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Deletes a template with its images, and reports those that the API silently keeps."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.client import ApiError

@@ -1,13 +1,11 @@
 """Asks for the USER_INPUTS of a VM template on the terminal."""
 
-from __future__ import annotations
-
 import sys
 
 import click
 
+from oned.base.printable import one_line
 from oned.cli.toolkit.resource import CommandError
-from oned.printable import one_line
 
 
 def answer(name: str, definition: str) -> str:

@@ -4,8 +4,6 @@
 be restricted to one of its user's groups, the effective group (EGID).
 """
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Those about login tokens are in ``tokens``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -12,7 +10,7 @@ from urllib.parse import quote
 
 import click
 
-from oned import textfiles
+from oned.base import textfiles
 from oned.cli.command import argument
 from oned.cli.declare.parameters import template_text
 from oned.cli.programs.oneuser import PROGRAM, tokens
@@ -192,7 +190,7 @@ def key(_session: Session, key: str | None) -> None:
     load = serialization.load_ssh_private_key if is_openssh else serialization.load_pem_private_key
     try:
         public = load(content, None).public_key()
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         raise CommandError(
             f"{path} is no private key that can be used: it {key_fault(path)}"
         ) from None

@@ -6,8 +6,6 @@ commands read it. A new token is also printed, and replaces an existing one_auth
 tokens instead.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import time

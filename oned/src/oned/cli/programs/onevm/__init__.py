@@ -5,8 +5,6 @@ Each topic has a module, which declares ``COMMANDS`` that map to one API method,
 ``show``, and ``commands`` builds the program.
 """
 
-from __future__ import annotations
-
 from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.parameters import Option
 from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount

@@ -2,8 +2,6 @@
 
 # ruff: noqa: PLC0415  # other commands must not wait for asyncio and the HTTP library
 
-from __future__ import annotations
-
 import shlex
 import shutil
 from typing import TYPE_CHECKING

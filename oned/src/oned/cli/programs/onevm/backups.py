@@ -1,7 +1,5 @@
 """Commands that back a VM up and restore it."""
 
-from __future__ import annotations
-
 from oned.cli.declare.parameters import Argument, Flag, Option, integer, template_text
 from oned.cli.declare.program import Command, On, Section
 from oned.cli.declare.values import joined

@@ -1,7 +1,5 @@
 """Builds ``onevm``, and adds ``log``, ``why`` and the other modules' click commands."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Commands that change the size and the settings of a VM."""
 
-from __future__ import annotations
-
 from oned.cli.declare import vm_options
 from oned.cli.declare.parameters import FILE, Flag, Given, TemplateFile, attributes, template_text
 from oned.cli.declare.program import Command, Edit, On

@@ -4,28 +4,23 @@
 late, since it loads an HTTP library.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import termios
 import tty
 from collections.abc import Callable, Coroutine
 from contextlib import ExitStack
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from oned.cli.client import Client
 from oned.cli.terminal import echo
 from oned.cli.toolkit import tunnel
 from oned.cli.toolkit.resource import CommandError
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 _ESCAPE = b"\x1d"
 
 
-def _blocking(function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, T]:
+def _blocking[**P, T](function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, T]:
     """Wrap a coroutine function in a plain function that runs it with ``asyncio.run``."""
     return lambda *args, **kwargs: asyncio.run(function(*args, **kwargs))
 

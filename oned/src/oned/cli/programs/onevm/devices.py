@@ -1,7 +1,5 @@
 """Commands that attach and detach disks, NICs and PCI devices."""
 
-from __future__ import annotations
-
 from oned.cli.declare.parameters import (
     FILE,
     Argument,

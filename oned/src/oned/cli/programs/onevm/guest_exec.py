@@ -1,7 +1,5 @@
 """Commands that run a program in guests, through the QEMU guest agent."""
 
-from __future__ import annotations
-
 import os
 import time
 from base64 import b64decode, b64encode

@@ -1,7 +1,5 @@
 """Commands that create, start, stop and recover VMs."""
 
-from __future__ import annotations
-
 from textwrap import fill
 
 from oned.cli.declare import vm_options

@@ -1,7 +1,5 @@
 """The commands that move VMs, or constrain their hosts."""
 
-from __future__ import annotations
-
 from oned.cli.declare.parameters import Argument, Choice, Flag
 from oned.cli.declare.program import Command
 from oned.cli.programs.onevm.lifecycle import action

@@ -3,8 +3,6 @@
 The server builds the template, and this module has each disk copied to an image.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 from functools import partial
@@ -54,7 +52,7 @@ def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
         if images:
             template = session.document("one.template.info", new)
             session.call("one.template.update", new, _disks(template, vm, images), 1)
-    except (ClientError, CommandError, KeyboardInterrupt):
+    except ClientError, CommandError, KeyboardInterrupt:
         _delete(session, "template", [new])
         _delete(session, "image", images.values())
         raise

@@ -1,7 +1,5 @@
 """``onevm sched-update``, and charters: series of scheduled actions that limit a VM's life."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

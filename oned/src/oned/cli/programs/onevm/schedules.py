@@ -1,7 +1,5 @@
 """Shows and deletes scheduled actions. ``schedule_commands`` has the commands with more steps."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

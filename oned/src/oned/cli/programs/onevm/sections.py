@@ -3,8 +3,6 @@
 An operation in progress runs as a series of steps, which may send orders to hosts.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare import ownership, vm_values

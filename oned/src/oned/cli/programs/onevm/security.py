@@ -1,7 +1,5 @@
 """The security groups of a VM's NICs."""
 
-from __future__ import annotations
-
 from oned.cli.declare.parameters import Argument, integer
 from oned.cli.declare.program import Command, On, Section
 from oned.cli.declare.security_rules import COLUMNS, column

@@ -1,7 +1,5 @@
 """``onevm save``, and the commands that list snapshots."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import click

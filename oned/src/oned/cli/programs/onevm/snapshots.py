@@ -1,7 +1,5 @@
 """Commands and tables for disk sizes, disk snapshots and system snapshots."""
 
-from __future__ import annotations
-
 from oned.cli.declare import snapshots
 from oned.cli.declare.parameters import Argument, Option, integer, megabytes
 from oned.cli.declare.program import Column, Command, Member, On, Section

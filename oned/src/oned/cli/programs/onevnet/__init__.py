@@ -1,7 +1,5 @@
 """Declares ``onevnet``, which manages virtual networks. ``updatear`` is in ``commands``."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Builds ``onevnet``, and adds ``updatear``, which edits an address range."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import click

@@ -3,8 +3,6 @@
 ``instantiate`` is in ``commands``.
 """
 
-from __future__ import annotations
-
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import Argument, TemplateFile
 from oned.cli.declare.program import (

@@ -1,7 +1,5 @@
 """Builds ``onevntemplate``, and adds ``instantiate``, which creates networks from a template."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.command import argument

@@ -1,7 +1,5 @@
 """Declares ``onevrouter``, which manages virtual routers. ``instantiate`` is in ``commands``."""
 
-from __future__ import annotations
-
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import (
     FILE,

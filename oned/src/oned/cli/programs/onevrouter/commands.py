@@ -1,7 +1,5 @@
 """Builds ``onevrouter``, and adds ``instantiate``, which creates a router's VMs."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.command import argument

@@ -5,8 +5,6 @@ modules. ``survey`` asks the servers for their status. ``connecting`` sets up a 
 ``first_contact`` has verified the zone.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from oned.cli.declare.parameters import TemplateFile

@@ -3,8 +3,6 @@
 An imported zone then adopts, or takes over, the existing VMs and images.
 """
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """``onezone audit``: prints the zone's audit records."""
 
-from __future__ import annotations
-
 import json
 import re
 import time
@@ -30,7 +28,7 @@ def _seconds(_context: click.Context, _option: click.Parameter, text: str | None
             moment = time.time() - int(ago[1]) * _UNITS[ago[2]]
         else:
             moment = datetime.fromisoformat(text).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise click.BadParameter("give a time such as 2027-01-31T08:00, or an age: 2h") from None
     return str(max(int(moment), 0))
 

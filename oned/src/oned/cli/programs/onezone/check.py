@@ -3,8 +3,6 @@
 A *concern* is one finding with its remedy: a problem, or a mere notice.
 """
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass, replace
 
 import click
@@ -18,7 +16,7 @@ from oned.cli.toolkit import zones
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError, document_options
 from oned.cli.toolkit.session import Session
-from oned.fitness import outlook
+from oned.fitness import problem_list
 from oned.fitness.impairments import DATABASE
 from oned.fitness.overview import Overview, Server, State
 from oned.fitness.problems import TROUBLE, Concern
@@ -44,7 +42,7 @@ class _Result:
     @property
     def problems(self) -> int:
         """The number of concerns that are more severe than a notice."""
-        return sum(concern.severity != outlook.NOTICE for concern in self.concerns)
+        return sum(concern.severity != problem_list.NOTICE for concern in self.concerns)
 
     def of_failover(self) -> _Result:
         """Return a copy with only the concerns that affect a failover."""
@@ -150,9 +148,9 @@ def _examine(session: Session, zone: etree._Element) -> _Result:
         if str(key[0]) == first.status.get("SERVER_ID") and not answers[key].status:
             answers[key] = first  # its own endpoint may be in a network that we are not in
     views = survey.views([first, *rest] if first.status.get("STATE") != "0" else [first])
-    combined = outlook.combine(views) if views else _without_fitness(answers)
+    combined = problem_list.combine(views) if views else _without_fitness(answers)
     by_id = {oid: answer for (oid, _), answer in answers.items()}
-    concerns = outlook.standing(*views or [combined])
+    concerns = problem_list.standing(*views or [combined])
     troubled = {concern.server for concern in concerns if concern.name == TROUBLE.name}
     skipped = []
     for server in combined.servers:
@@ -181,7 +179,7 @@ def _without_fitness(answers: dict[tuple[int, str], survey.Answer]) -> Overview:
 
 def _print(result: _Result) -> None:
     """Print each server's state and concerns, then the zone's concerns and the skipped checks."""
-    leader = outlook.leader_of(result.zone)
+    leader = problem_list.leader_of(result.zone)
     for server in result.zone.servers:
         state = "fitness unknown" if server.state is State.UNKNOWN else server.state
         echo(f"{server.name}{' (leader)' if server is leader else ''}: {state}")
@@ -217,7 +215,7 @@ def _document(zone: etree._Element, result: _Result) -> etree._Element:
     servers, findings, skipped = (
         etree.SubElement(root, tag) for tag in ("SERVERS", "FINDINGS", "SKIPPED")
     )
-    leader = outlook.leader_of(result.zone)
+    leader = problem_list.leader_of(result.zone)
     for server in result.zone.servers:
         roles = {"voter": int(server.voter), "leads": int(server is leader)}
         _fill(

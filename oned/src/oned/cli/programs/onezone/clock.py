@@ -1,7 +1,5 @@
 """``onezone clock-accept``."""
 
-from __future__ import annotations
-
 import click
 
 from oned.cli.command import ResourceCommand

@@ -3,8 +3,6 @@
 For ``list`` and ``show``, it also adds the live status of zones and servers to their XML.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -39,7 +37,7 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import always, zone_argument
-from oned.fitness import outlook
+from oned.fitness import problem_list
 from oned.manual import cite
 from oned.template import Template, Vector
 
@@ -155,7 +153,7 @@ def _add_server_status(session: Session, shown: Sequence[_Element]) -> None:
         answers = survey.ask_all(client, _endpoints(servers))
         _add_answers(servers, answers)
         if views := survey.views([first, *answers]):
-            _add_fitness(zone, outlook.combine(views))
+            _add_fitness(zone, problem_list.combine(views))
         if advice := status.get("ACTIVATION_ADVICE"):
             _add(zone, "ACTIVATION_ADVICE", advice)
         elif phase := status.get("ACTIVATION"):
@@ -177,7 +175,7 @@ def _add_fitness(zone: _Element, fitness: Overview) -> None:
             element = _add(zone, "IMPAIRMENT")
             for name, text in {"server_name": server.name, **asdict(impairment)}.items():
                 _add(element, name.upper(), text)
-    for concern in outlook.of_leadership(fitness, ()):
+    for concern in problem_list.of_leadership(fitness, ()):
         if concern.server:
             _add(zone, "LEADERSHIP", concern.text)
 

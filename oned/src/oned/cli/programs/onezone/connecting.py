@@ -3,8 +3,6 @@
 It sends no credentials, and writes nothing until the endpoint is verified.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 from pathlib import Path

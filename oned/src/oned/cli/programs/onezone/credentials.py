@@ -1,11 +1,10 @@
 """``onezone protect-credentials``."""
 
-from __future__ import annotations
-
 import time
 
 import click
 
+from oned.base.constants import CREDENTIAL_MIGRATIONS
 from oned.cli.command import ResourceCommand
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
@@ -13,7 +12,6 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import always, zone_argument
-from oned.constants import CREDENTIAL_MIGRATIONS
 from oned.manual import cite
 
 _STALL_SECONDS = 120

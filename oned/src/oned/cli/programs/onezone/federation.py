@@ -1,17 +1,17 @@
 """``onezone federation``: invite, join, inspect, leave, expel and promote zones."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
-from oned import textfiles
+from oned.base import textfiles
+from oned.base.constants import FEDERATION_TOKEN_PREFIX
+from oned.base.errors import PeerError
 from oned.cli import credentials
 from oned.cli.client import ApiError
 from oned.cli.command import ResourceGroup, argument
@@ -26,14 +26,11 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.tables import Table
-from oned.constants import FEDERATION_TOKEN_PREFIX
-from oned.errors import PeerError
 from oned.model.calls.failures import Code
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
-T = TypeVar("T")
 
 POLL_SECONDS = 0.1
 
@@ -161,7 +158,7 @@ class _Admin:
         self._session = session
         self._joined = session.of("oneadmin", password)
 
-    def do(self, step: Callable[[Session], T]) -> T:
+    def do[T](self, step: Callable[[Session], T]) -> T:
         """Call ``step`` with the current session, and return its result.
 
         Joining replaces oneadmin's password with the master's. So if the login fails, retry with

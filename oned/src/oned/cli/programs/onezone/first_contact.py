@@ -6,8 +6,6 @@ of CAs (the bundle), so it only supplies the anchor. The bundle that is saved co
 download, which the anchor has verified.
 """
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import ipaddress
@@ -21,10 +19,10 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from oned.agent.trust import client_context
+from oned.base.constants import AUTHORITIES_PATH, RPC_PORT
 from oned.cli import authorities
 from oned.cli.client import Client, ClientError, UntrustedError
 from oned.cli.toolkit.resource import CommandError
-from oned.constants import AUTHORITIES_PATH, RPC_PORT
 from oned.manual import cite
 
 TIMEOUT_SECONDS = 10.0

@@ -4,14 +4,13 @@ With the package's oned.conf, that server has already registered under its host 
 replaced, because a second one would be a member that never runs.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
+from oned.base.errors import ConfigError
 from oned.cli.programs.onezone import survey
 from oned.cli.settings import default_path
 from oned.cli.terminal import echo
@@ -20,7 +19,6 @@ from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.config import Config, load_config
 from oned.config.environment import peer_address
-from oned.errors import ConfigError
 from oned.net.endpoint import is_own
 from oned.template import Template, Vector
 

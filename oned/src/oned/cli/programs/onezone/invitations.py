@@ -4,8 +4,6 @@ With an invitation, which works once, ``oned join`` on a new machine gets its ce
 settings from the server that has the zone's CA.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable
@@ -13,12 +11,12 @@ from urllib.parse import urlsplit
 
 from lxml import etree
 
+from oned.base.errors import OnedError
 from oned.cli.settings import default_path, server_variables
 from oned.cli.terminal import echo
 from oned.cli.toolkit import own_zone
 from oned.cli.toolkit.resource import CommandError
 from oned.config import Config, load_config, load_environment
-from oned.errors import OnedError
 from oned.net import pki
 from oned.server import identity
 from oned.server.enrolment.invitations import VALID_SECONDS, Invitation, Invitations

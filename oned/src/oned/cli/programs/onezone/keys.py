@@ -1,7 +1,5 @@
 """``onezone adopt-key`` and ``onezone federation replace-key``."""
 
-from __future__ import annotations
-
 import time
 from typing import BinaryIO
 

@@ -1,7 +1,5 @@
 """``onezone manual``: prints or lists the pages of the installed manual. It needs no zone."""
 
-from __future__ import annotations
-
 import itertools
 import shutil
 import sys

@@ -3,8 +3,6 @@
 After a restore, the zone compares its database with its hosts and datastores, the sources.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace

@@ -3,8 +3,6 @@
 The master either takes the newer accounts from another zone, or rolls all zones back to the backup.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING

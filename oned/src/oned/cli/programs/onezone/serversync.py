@@ -3,8 +3,6 @@
 Replaced files are backed up. With ``dry_run``, functions only print what differs.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import shlex
@@ -21,6 +19,7 @@ from pathlib import Path, PurePosixPath
 
 import click
 
+from oned.base.errors import OnedError
 from oned.cli.client import ApiError, ClientError
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.programs.onezone.shared_files import (
@@ -41,7 +40,6 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
-from oned.errors import OnedError
 from oned.model.calls.failures import FailureKind
 
 USERS = ("root", "oneadmin")

@@ -3,16 +3,14 @@
 There is no I/O here: ``serversync`` fetches, writes and restarts.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from oned import textfiles
-from oned.errors import ConfigError
+from oned.base import textfiles
+from oned.base.errors import ConfigError
 from oned.template import with_attributes
 
 ONED_CONF = "oned.conf"

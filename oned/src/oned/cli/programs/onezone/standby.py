@@ -1,7 +1,5 @@
 """``onezone handover`` and ``onezone promote``: switch from a primary zone to its standby."""
 
-from __future__ import annotations
-
 import time
 
 import click

@@ -1,13 +1,11 @@
 """Asks a zone's servers for their Raft status, and for their view of who is fit to lead."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING
 
-from oned.advice import Installation
+from oned.base.advice import Installation
 from oned.cli.client import Client, ClientError, UnknownMethodError
 from oned.cli.toolkit.session import Session
 from oned.fitness.overview import Overview, Server, Shown, State

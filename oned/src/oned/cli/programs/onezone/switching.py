@@ -1,7 +1,5 @@
 """``onezone set``: chooses the zone that the user's further commands go to."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -9,7 +7,7 @@ from contextlib import suppress
 
 import click
 
-from oned import textfiles
+from oned.base import textfiles
 from oned.cli import authorities
 from oned.cli.client import ClientError
 from oned.cli.command import ResourceCommand, argument

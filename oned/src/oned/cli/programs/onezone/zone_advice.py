@@ -1,7 +1,5 @@
 """Warnings for an administrator who adds a server to a zone. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 

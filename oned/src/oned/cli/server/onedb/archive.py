@@ -1,7 +1,5 @@
 """``onedb archive-list``, and the options and report of a restore to a point in time."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -9,13 +7,13 @@ from typing import Any
 
 import click
 
+from oned.base.errors import StorageError
 from oned.cli.command import argument
 from oned.cli.server.main import config_option
 from oned.cli.server.onedb import freshness
-from oned.cli.server.onedb.group import F, onedb, recovery_key_option, scratch_option
+from oned.cli.server.onedb.group import onedb, recovery_key_option, scratch_option
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
-from oned.errors import StorageError
 from oned.server.restoring import Outcome
 from oned.storage.archive import replay, timestamps
 from oned.storage.archive.catalog import History, Run
@@ -46,7 +44,7 @@ _TARGET_OPTIONS: tuple[Callable[[Any], Any], ...] = (
 )
 
 
-def target_options(command: F) -> F:
+def target_options[F: Callable[..., Any]](command: F) -> F:
     """Add ``--time``, ``--index``, ``--latest`` and ``--history`` to a command."""
     for option in reversed(_TARGET_OPTIONS):
         command = option(command)

@@ -1,7 +1,5 @@
 """Commands that write, verify, list and delete backups."""
 
-from __future__ import annotations
-
 import copy
 import json
 import os
@@ -16,6 +14,7 @@ from urllib.parse import quote
 import click
 import msgspec
 
+from oned.base.errors import OnedError, StorageError
 from oned.cli.client import client_from_environment
 from oned.cli.command import argument
 from oned.cli.credentials import find_session
@@ -35,7 +34,6 @@ from oned.cli.server.onedb.group import (
 )
 from oned.cli.settings import default_path
 from oned.cli.terminal import echo
-from oned.errors import OnedError, StorageError
 from oned.server import restoring
 from oned.storage import backup, locations
 from oned.storage.export import Export

@@ -1,7 +1,5 @@
 """The commands that show and edit the stored XML (body) of objects, through a running zone."""
 
-from __future__ import annotations
-
 import json
 import operator
 import re
@@ -13,7 +11,7 @@ from typing import Any
 import click
 from lxml import etree
 
-from oned import textfiles
+from oned.base import textfiles
 from oned.cli.client import Client
 from oned.cli.command import argument
 from oned.cli.server.onedb import live

@@ -3,8 +3,6 @@
 A sealed backup also brings the zone's keys, certificates and settings, in its manifest.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -12,10 +10,10 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from oned import private
+from oned.base import private
+from oned.base.errors import OnedError, StorageError
 from oned.cli.settings import adopt_server_variables, settings
 from oned.config import Config, environment_file
-from oned.errors import OnedError, StorageError
 from oned.model import activation, standby
 from oned.model.activation import Phase
 from oned.model.federation import membership

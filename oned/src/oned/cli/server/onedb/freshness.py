@@ -3,8 +3,6 @@
 The age alone cannot tell an outdated database from an idle zone, so the server is asked.
 """
 
-from __future__ import annotations
-
 import time
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``onedb fsck``: checks a database for inconsistencies, and repairs them through the leader."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -12,6 +10,8 @@ import click
 import msgspec
 
 from oned import fsck
+from oned.base.errors import StorageError
+from oned.base.printable import one_line
 from oned.cli.client import ApiError, Client, ClientError, UnreachableError
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
@@ -27,14 +27,12 @@ from oned.cli.server.onedb.group import (
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.session import Session
-from oned.errors import StorageError
 from oned.fsck import Content, Finding
 from oned.manual import cite
 from oned.model.calls.failures import Code
 from oned.model.federation import membership
 from oned.model.tables import levels, repairs
 from oned.model.tables.repairs import Outcome, Repair
-from oned.printable import one_line
 from oned.raft.types import Role
 from oned.resources.federation import shared
 from oned.storage import backup, locations

@@ -1,7 +1,5 @@
 """The ``onedb`` command group, and the options that its commands share."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os
@@ -11,24 +9,22 @@ from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
-from oned import private
+from oned.base import private
+from oned.base.errors import ConfigError, DatabaseFull
 from oned.cli import confirmation
 from oned.cli.command import ResourceGroup
 from oned.cli.server.mysql import refuse_dump
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
 from oned.config import Config, Environment
-from oned.errors import ConfigError, DatabaseFull
 
 if TYPE_CHECKING:
     from oned.storage.sealed import backups
     from oned.storage.sealed.keys import Keyring
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 
 @click.group(cls=ResourceGroup, name="onedb")
@@ -56,7 +52,7 @@ database_option = click.option(
 )
 
 
-def force_option(what: str) -> Callable[[F], F]:
+def force_option[F: Callable[..., Any]](what: str) -> Callable[[F], F]:
     """Return a decorator that adds ``--force``, with the help text ``what``."""
     return click.option("-f", "--force", is_flag=True, help=what)
 

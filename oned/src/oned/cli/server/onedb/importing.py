@@ -2,8 +2,6 @@
 
 # ruff: noqa: PLC0415  # every onedb command imports this module, and few need the conversion
 
-from __future__ import annotations
-
 import os
 import time
 from dataclasses import dataclass
@@ -13,7 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from oned import private
+from oned.base import private
+from oned.base.errors import OnedError, StorageError
+from oned.base.printable import one_line
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
@@ -21,9 +21,7 @@ from oned.cli.server.onedb.group import force_option, onedb, scratch_option
 from oned.cli.settings import default_path, settings
 from oned.cli.terminal import echo
 from oned.config import Config, load_config
-from oned.errors import OnedError, StorageError
 from oned.importing.findings import Report, Severity, Status, failure_json
-from oned.printable import one_line
 from oned.storage import locations
 from oned.storage.scratch import scratch_directory
 

@@ -1,13 +1,13 @@
 """Commands that show a database file: ``version``, ``history`` and ``log``."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
 import click
 
+from oned.base.constants import OPENNEBULA_VERSION
+from oned.base.errors import StorageError
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb.group import (
@@ -16,8 +16,6 @@ from oned.cli.server.onedb.group import (
     onedb,
 )
 from oned.cli.terminal import echo
-from oned.constants import OPENNEBULA_VERSION
-from oned.errors import StorageError
 from oned.model.tables.entry import Value, decode, stamp_of
 from oned.storage import levels
 from oned.storage.archive import timestamps

@@ -1,7 +1,5 @@
 """Helpers for the commands that work through a running zone."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -1,7 +1,5 @@
 """The commands that delete old data through a running zone."""
 
-from __future__ import annotations
-
 import time
 from datetime import datetime
 from functools import partial

@@ -4,8 +4,6 @@ It takes the newest source (see ``sources``), unless the user asks for an older 
 machine the zone's first server: its only voter.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Sequence
@@ -16,7 +14,8 @@ from tempfile import mkdtemp
 
 import click
 
-from oned import private
+from oned.base import private
+from oned.base.errors import DatabaseDamaged, OnedError, StorageError
 from oned.cli.confirmation import agrees
 from oned.cli.server import protecting
 from oned.cli.server.backup_check import ends_in_order
@@ -38,7 +37,6 @@ from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import Config, load_environment
 from oned.config.environment import DEFAULT_VAR
-from oned.errors import DatabaseDamaged, OnedError, StorageError
 from oned.model.activation import Phase
 from oned.server import identity, restoring, survivors
 from oned.server.restoring import Outcome, Rollback

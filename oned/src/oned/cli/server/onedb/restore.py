@@ -1,7 +1,5 @@
 """Commands that create a database from a backup or an archive: ``restore`` and ``prepare``."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator
@@ -14,7 +12,7 @@ from typing import Any
 import click
 import msgspec
 
-from oned import private
+from oned.base import private
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option

@@ -3,8 +3,6 @@
 The Kubernetes operator runs it in a Job before it stops or creates a zone.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json
@@ -18,6 +16,7 @@ from urllib.parse import quote
 import click
 
 from oned.agent.trust import client_context
+from oned.base.errors import StorageError
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.onedb import sources
@@ -25,7 +24,6 @@ from oned.cli.server.onedb.archive import target_options
 from oned.cli.server.onedb.group import onedb, recovery_key_option, scratch_in, scratch_option
 from oned.cli.settings import default_path
 from oned.cli.terminal import echo
-from oned.errors import StorageError
 from oned.leader_hooks.kubernetes import SERVICE_ACCOUNT
 from oned.server import restoring
 from oned.storage.archive import targets

@@ -3,14 +3,13 @@
 Opening a sealed backup takes the recovery key.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 
 import click
 import msgspec
 
+from oned.base.errors import StorageError
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
@@ -23,7 +22,6 @@ from oned.cli.server.onedb.group import (
 )
 from oned.cli.settings import default_path, settings
 from oned.cli.terminal import echo
-from oned.errors import StorageError
 from oned.net import pki
 from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout

@@ -4,8 +4,6 @@ A source is this server's database, the archive of the log, or a backup. Log pos
 compared only within one history of the zone.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -13,10 +11,10 @@ from enum import StrEnum
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from oned.base.errors import DatabaseDamaged, StorageError
 from oned.cli.server.onedb.group import open_backup
 from oned.cli.terminal import echo
 from oned.config import Config
-from oned.errors import DatabaseDamaged, StorageError
 from oned.model.tables import zone_history
 from oned.raft.types import Member
 from oned.server import forced_bootstrap, identity, restoring

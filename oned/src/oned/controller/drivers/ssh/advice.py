@@ -1,11 +1,9 @@
 """Error messages for an unreachable host, each with the command that fixes the problem."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 
-from oned import advice
+from oned.base import advice
 from oned.net.pki.ssh import KEY, KNOWN_HOSTS, PUBLIC_KEY
 
 DEFAULT_PORT = 22

@@ -4,8 +4,6 @@ Concurrent *agent calls* share the agent's standard input and output, as JSON li
 Once the connection has failed, every call raises ``Unreachable``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -17,13 +15,13 @@ import msgspec
 
 from oned.agent.protocol import Order, Query, Report, Result, Token, wire
 from oned.agent.protocol.inventory import Inventory
-from oned.background import Supervisor
+from oned.base.background import Supervisor
+from oned.base.errors import describe
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import NoAnswer, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import replies
 from oned.controller.drivers.ssh.ping_budget import PingBudget
 from oned.controller.drivers.ssh.uploads import Uploads
-from oned.errors import describe
 
 PING_SECONDS = 3.0
 """The interval between pings, unless the host is idle and the zone has too many hosts for that."""
@@ -107,9 +105,9 @@ class AgentConnection:
         error raised.
         """
         factor = self._timeouts.factor
-        patience = wire.Patience(libvirt=factor("libvirt"), mounts=factor("mount"))
+        timeout_factors = wire.TimeoutFactors(libvirt=factor("libvirt"), mounts=factor("mount"))
         try:
-            await self._result("accept", token=token, patience=patience)
+            await self._result("accept", token=token, timeout_factors=timeout_factors)
         except BaseException:
             self.close()
             raise

@@ -1,7 +1,5 @@
 """The SSH driver. Its library is large, so a server loads it only when the zone has hosts."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Hashable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress

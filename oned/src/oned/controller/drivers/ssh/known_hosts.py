@@ -1,7 +1,5 @@
 """Finds a host's keys in ``known_hosts``, without parsing those of all other hosts."""
 
-from __future__ import annotations
-
 import hmac
 from base64 import b64decode
 from collections import defaultdict

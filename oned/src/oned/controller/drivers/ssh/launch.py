@@ -4,8 +4,6 @@ Each version's directory is named after the hash of its sources. Each server the
 own version during an upgrade, and a new leader needs one command to start it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json
@@ -14,15 +12,15 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequenc
 from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 from weakref import WeakValueDictionary
 
 import asyncssh
 
 import oned.agent
-from oned.advice import SETTINGS, here
 from oned.agent.protocol import Token
 from oned.agent.protocol.wire import REPLY_BYTES_MAX
+from oned.base.advice import SETTINGS, here
+from oned.base.errors import describe
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import StoredKeys, Unreachable, no_stored_keys
 from oned.controller.drivers.ssh.connection import AgentConnection, AgentEnded, last_line
@@ -31,11 +29,8 @@ from oned.controller.drivers.ssh.ping_budget import PingBudget
 from oned.controller.drivers.ssh.replies import one_line
 from oned.controller.drivers.ssh.streams import WINDOW_BYTES, ProgramStream
 from oned.controller.drivers.ssh.uploads import Uploads
-from oned.errors import describe
 from oned.net import tcp
 from oned.resources.trust.methods import Scan
-
-T = TypeVar("T")
 
 VERSIONS = ".oned/agents"
 """The directory of the installed versions, relative to the home directory on a host."""
@@ -168,7 +163,7 @@ class Launcher:
             ssh.abort()
         return output.decode(errors="replace")
 
-    async def _launch(
+    async def _launch[T](
         self, ssh: asyncssh.SSHClientConnection, host: str, start: Callable[[], Awaitable[T]]
     ) -> T:
         """Return the result of ``start``.

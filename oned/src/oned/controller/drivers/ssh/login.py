@@ -3,8 +3,6 @@
 A host key that the zone has stored replaces the host's keys in ``known_hosts``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
@@ -15,12 +13,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import asyncssh
 
-from oned import textfiles
 from oned.agent import pem
+from oned.base import textfiles
+from oned.base.errors import describe
 from oned.controller.drivers.interface import (
     LoginRefused,
     NotAttempted,
@@ -33,12 +32,9 @@ from oned.controller.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advic
 from oned.controller.drivers.ssh.known_hosts import KnownHosts
 from oned.controller.drivers.ssh.replies import one_line
 from oned.controller.pace import Pace
-from oned.errors import describe
 from oned.net import descriptors
 from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
 from oned.net.resolver import HOSTS, Resolved
-
-T = TypeVar("T")
 
 LOGIN_SECONDS = 9.0
 SPACING_SECONDS = 0.005
@@ -178,7 +174,7 @@ class Login:
             None if stored is None else stored.get(host, ""),
         )
 
-    async def _reach(
+    async def _reach[T](
         self,
         host: str,
         settings: _Settings,
@@ -189,7 +185,7 @@ class Login:
         dialer = _Dialer(connect_seconds or self._seconds)
         try:
             return await self._shake_hands(host, settings, dialer, handshake)
-        except (LoginRefused, NotAttempted):
+        except LoginRefused, NotAttempted:
             raise
         except Unreachable:
             # Silence or a foreign key at an outdated address says nothing about the host.
@@ -197,7 +193,7 @@ class Login:
                 raise NotAttempted(settings.advice.not_resolved()) from None
             raise
 
-    async def _shake_hands(
+    async def _shake_hands[T](
         self,
         host: str,
         settings: _Settings,
@@ -213,7 +209,7 @@ class Login:
             async with asyncio.timeout(self._seconds):
                 tunnel: Any = dialer if settings.is_direct else ()
                 return await handshake(host, tunnel=tunnel, config=None, options=options)
-        except (socket.gaierror, UnicodeError):
+        except socket.gaierror, UnicodeError:
             raise NotAttempted(advice.not_resolved()) from None
         except asyncssh.HostKeyNotVerifiable:
             problem = advice.changed_host_key() if is_known else advice.unknown_host_key()

@@ -1,7 +1,5 @@
 """Spreads a fixed number of pings over a zone's idle hosts, however many there are."""
 
-from __future__ import annotations
-
 PER_SECOND = 50
 INTERVAL_MAX_SECONDS = 45.0
 """An agent exits after a minute without a request."""

@@ -3,8 +3,6 @@
 A guest may have compromised the host, and the replies' text ends up in tables and XML.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

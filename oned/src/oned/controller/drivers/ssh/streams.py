@@ -1,7 +1,5 @@
 """A byte stream over SSH to a program of ``oned.agent.streams`` that runs on a host."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
@@ -10,7 +8,7 @@ import asyncssh
 
 from oned.agent.protocol import wire
 from oned.agent.streams import READY
-from oned.background import Supervisor
+from oned.base.background import Supervisor
 from oned.controller.drivers.ssh.connection import AgentEnded, last_line
 from oned.transactions.streams import StreamError
 
@@ -59,7 +57,7 @@ class ProgramStream:
         try:
             self._process.stdin.write(data)
             await self._process.stdin.drain()
-        except (OSError, asyncssh.Error):
+        except OSError, asyncssh.Error:
             raise StreamError(await self._reason()) from None
 
     def write_eof(self) -> None:

@@ -4,8 +4,6 @@ For the duration of one call, the file has a secret URL on the host's loopback a
 forwards to the leader. So the agent checks, limits and decompresses it like any other download.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import secrets
@@ -19,7 +17,7 @@ import asyncssh
 
 from oned.agent.protocol import Origin
 from oned.agent.protocol.path_rules import PRIVATE_DIRECTORIES
-from oned.background import Supervisor
+from oned.base.background import Supervisor
 
 _LOOPBACK = "127.0.0.1"
 _BLOCK_BYTES = 256 * 1024

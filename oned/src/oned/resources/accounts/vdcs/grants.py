@@ -5,8 +5,6 @@ has it. So the rule is removed even if oned.conf has changed since, and it stays
 or resource of the group needs it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 

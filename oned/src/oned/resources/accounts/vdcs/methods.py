@@ -4,8 +4,6 @@ Grants record the ACL rules that a VDC gives its groups. Deleted groups, members
 removed from VDCs here too.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.model.access.permissions import Right

@@ -1,7 +1,5 @@
 """A virtual data center as it is stored."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 

@@ -6,8 +6,6 @@ unique name: each increment records its parent's. A *merge* is a full backup tha
 oldest part of a chain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from oned.resources.backups.chains.stored import Stored

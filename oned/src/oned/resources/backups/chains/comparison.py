@@ -4,8 +4,6 @@ This is part of the survey that follows a restore of the zone; until it ends, ba
 unchanged.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ After the zone is restored, the survey compares its backup images with the real 
 the backups are held: nothing extends, merges or deletes them.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from oned.model.calls import tasks

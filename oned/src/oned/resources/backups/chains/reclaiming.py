@@ -4,8 +4,6 @@ A difference lists the changes that the survey of the datastore has found. A VM'
 that its next incremental backup extends, starting from a checkpoint. No file is changed.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.access.callers import ONEADMIN

@@ -4,8 +4,6 @@ They are found after a restore of the zone. The affected images are held (not ex
 deleted) until an administrator reclaims the difference, which applies it.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from oned.model.calls.draft import DELETED, Draft

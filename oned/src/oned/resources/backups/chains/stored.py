@@ -1,7 +1,5 @@
 """Parses a datastore's metadata of a backup that is missing from the zone's database."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from contextlib import suppress
@@ -10,7 +8,7 @@ from typing import NamedTuple
 import msgspec
 
 from oned.agent.protocol.repositories import BackupDetails
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
@@ -107,7 +105,7 @@ def parse(call: Call, source: str, label: str, details: BackupDetails) -> Stored
             disk_ids=tuple(sorted(disk_ids)),
             template=images.attributes(call, vm, disk_ids),
         )
-    except (ValueError, KeyError, TemplateError):
+    except ValueError, KeyError, TemplateError:
         return None
     increment = Increment(number, source, details["size_mb"], min(details["date"], call.now))
     backup = Stored(increment, label, "", origin)

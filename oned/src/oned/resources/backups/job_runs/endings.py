@@ -1,7 +1,5 @@
 """Ends the task of a backup job's run, once none of its VMs waits or is being backed up."""
 
-from __future__ import annotations
-
 from oned.model.calls import tasks
 from oned.model.calls.draft import DELETED, WRITTEN, Draft
 from oned.model.calls.tasks import Status, Subject

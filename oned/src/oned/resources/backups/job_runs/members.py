@@ -1,7 +1,5 @@
 """Adds and removes the VMs of a backup job, and queues or cancels their backups."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from functools import cache
 

@@ -1,7 +1,5 @@
 """The scheduled actions of backup jobs. One log entry starts a run and marks its action as done."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.audit import describing

@@ -1,7 +1,5 @@
 """Reads the owner, state and job of up to 1,024 VMs for a backup job, without parsing XML."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import partial
 from typing import Any, NamedTuple

@@ -6,8 +6,6 @@ it and share one disk type. ``surveys`` has the types for checking the volumes o
 docs/development/storage-backends.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from importlib import import_module
 from pkgutil import iter_modules

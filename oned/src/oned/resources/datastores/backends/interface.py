@@ -4,8 +4,6 @@ To *bind* a VM's DISK is to record in it which volume it gets in a system datast
 suit a backend whose images and disks are named volumes outside the VM's directory.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterable, Mapping, MutableMapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """How ``onezone activate --check`` compares OpenNebula's volumes with its database."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

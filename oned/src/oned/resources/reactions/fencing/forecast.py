@@ -7,8 +7,6 @@ and quotas are checked for each VM alone.
 ``offers`` has the hosts and datastores that take VMs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import StrEnum

@@ -4,8 +4,6 @@ Any change in the zone can outdate all forecasts, so a token bucket limits how m
 again. Nothing is computed while nothing changes. Forecasts ignore the user's rights.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable
 from typing import NamedTuple, cast

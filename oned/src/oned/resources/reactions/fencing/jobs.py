@@ -8,8 +8,6 @@ An order that is no longer wanted is never just dropped, since it may still arri
 order replaces it, and the executor's journal rejects it from then on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from oned.agent.protocol import Result, Work

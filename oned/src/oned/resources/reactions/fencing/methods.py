@@ -4,8 +4,6 @@ A cluster can *lose* a host if its other hosts have room for that host's running
 else keeps one down that should restart.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.agent.protocol import UNSAFE_MOUNT

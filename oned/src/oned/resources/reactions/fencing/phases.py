@@ -8,8 +8,6 @@ A fenced host that answers again is *returning*: it must destroy its stale guest
 in service.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

@@ -7,8 +7,6 @@ A host is *untried* until this leader's first connection to it has succeeded or 
 is confirmed once a new connection has failed too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 WINDOW_SECONDS = 60.0

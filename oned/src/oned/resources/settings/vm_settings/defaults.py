@@ -1,7 +1,5 @@
 """The defaults for VMs in the template of a host, cluster or zone."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 from oned.config import restricted

@@ -3,11 +3,9 @@
 Each type's ``parse`` returns a value in canonical form, or raises ``BadValue``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 from oned.template.types import (
     BOOLEAN,
@@ -23,7 +21,7 @@ from oned.template.types import (
     bare,
 )
 
-Items: TypeAlias = Mapping[str, Type[Any]]
+type Items = Mapping[str, Type[Any]]
 
 ARM = "aarch64"
 SWITCHES = ("ACPI", "APIC", "PAE", "LOCALTIME", "GUEST_AGENT", "PVPANIC")

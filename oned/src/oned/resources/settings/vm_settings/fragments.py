@@ -3,8 +3,6 @@
 Only their structure is checked here. The host validates the domain with its own libvirt's schema.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

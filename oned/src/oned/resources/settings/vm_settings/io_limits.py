@@ -1,7 +1,5 @@
 """The I/O limits of a DISK, and QEMU's rules for combining them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.config.restricted import IO_LIMITS

@@ -5,8 +5,6 @@ A ``Selection`` reads the records that match an ownership filter and that the ca
 
 # ruff: noqa: S608  # conditions are built from constants and numbers
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

@@ -7,8 +7,6 @@ number of VMs. The bills follow from that and the accounting records whenever th
 A month's *cut-off time* is its end, or the time of the calculation if that was earlier.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from calendar import timegm
 from collections import defaultdict

@@ -3,8 +3,6 @@
 This happens in the log entry of each change of a VM, so no failover can separate the two.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.calls.data_migrations import DataMigration

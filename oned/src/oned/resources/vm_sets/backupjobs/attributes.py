@@ -1,7 +1,5 @@
 """The template of a backup job."""
 
-from __future__ import annotations
-
 from oned.resources.settings.backup_settings import FIELDS
 from oned.resources.vm_sets.backupjobs.model import VMS
 from oned.template import Template, types

@@ -4,8 +4,6 @@ A floating address stays leased until the last VM has lost that NIC, even if the
 Otherwise another tenant could get an address that a guest still answers for.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 

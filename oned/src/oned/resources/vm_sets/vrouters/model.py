@@ -1,7 +1,5 @@
 """A virtual router: NICs that all of its VMs have, with optional floating addresses."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import ClassVar
 

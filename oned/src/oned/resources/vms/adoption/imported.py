@@ -4,11 +4,9 @@ An *updated* DISK has the items that a current OpenNebula would write. ``view`` 
 datastore by its ID.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from oned.agent.protocol.adoption import Findings
 from oned.agent.protocol.guests import Booted
@@ -28,8 +26,6 @@ from oned.resources.vms.steps.snapshots import records
 from oned.resources.vms.storage import stored_files
 from oned.template import Vector
 
-T = TypeVar("T", bound=PoolObject)
-
 WAITING = (State.PENDING, State.HOLD)
 _WITH_MEMORY = (State.RUNNING, State.UNKNOWN, State.SUSPENDED, State.STOPPED)
 _REQUIRED = {"DISK": ("TARGET",), "NIC": ("AR_ID", "MAC", "BRIDGE", "VN_MAD")}
@@ -38,7 +34,7 @@ _REQUIRED = {"DISK": ("TARGET",), "NIC": ("AR_ID", "MAC", "BRIDGE", "VN_MAD")}
 class View(Protocol):
     """Finds an image or a datastore, as ``Call.view`` does."""
 
-    def __call__(self, model: type[T], oid: int, /) -> T:
+    def __call__[T: PoolObject](self, model: type[T], oid: int, /) -> T:
         """Return the object of type ``model`` with this ID, for reading only."""
 
 

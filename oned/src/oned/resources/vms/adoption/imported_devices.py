@@ -4,8 +4,6 @@ OpenNebula takes defaults, such as the disks' cache mode, from files on its fron
 that an attribute can express are copied into the VM, and lost devices get a warning.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 

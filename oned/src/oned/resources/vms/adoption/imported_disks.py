@@ -6,8 +6,6 @@ OpenNebula's upgrades do not rewrite VMs, so an old DISK lacks the items of late
 ``home`` is the datastore of a disk's image, and ``system`` is the VM's system datastore.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from oned.model.tables.orders import DUMMY

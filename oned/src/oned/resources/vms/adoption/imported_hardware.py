@@ -4,8 +4,6 @@ OpenNebula takes what a template leaves open from files on its front-end, and le
 to libvirt. So the only record is the domain's XML on the host.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

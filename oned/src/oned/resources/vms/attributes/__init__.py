@@ -10,8 +10,6 @@ Rules that involve several attributes are in ``domain``, ``machine.hardware``, `
 An *attribute fault* is an invalid value or a misspelt name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The attributes that restart a VM after its host has failed or rebooted."""
 
-from __future__ import annotations
-
 from oned.resources.settings import ha_settings
 from oned.resources.vms.attributes.topic import Topic
 from oned.template import types

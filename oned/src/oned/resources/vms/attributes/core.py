@@ -1,7 +1,5 @@
 """Capacity, devices and scheduling. These attributes work at every zone level."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """NUMA pinning, huge pages and PCI passthrough."""
 
-from __future__ import annotations
-
 from oned.config.restricted import BANDWIDTH_LIMITS, FILTERS
 from oned.resources.settings.dedication_settings import SHORT_ADDRESS, PciId
 from oned.resources.settings.vm_settings.fields import OrOff

@@ -1,7 +1,5 @@
 """NIC aliases, and the bandwidth limits of NICs."""
 
-from __future__ import annotations
-
 from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.resources.vms.attributes.core import CORE
 from oned.resources.vms.attributes.level3 import REFUSED

@@ -1,7 +1,5 @@
 """The IPv6 addresses that a NIC may ask for."""
 
-from __future__ import annotations
-
 from oned.resources.networks.attributes import IP6
 from oned.resources.networks.ranges import SLAAC
 from oned.resources.vms.attributes.topic import Topic

@@ -4,8 +4,6 @@ Those that a topic declares need level 4. The rest are not supported at any leve
 kept with a warning, and the others are refused, since the VM would not be the one asked for.
 """
 
-from __future__ import annotations
-
 from oned.config import restricted
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.schema import Schema

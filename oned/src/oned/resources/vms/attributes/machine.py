@@ -1,7 +1,5 @@
 """The machine with its firmware, CPU, video and TPM; tuning of disks; raw XML."""
 
-from __future__ import annotations
-
 from oned.resources.settings.vm_settings import fields, fragments, io_limits
 from oned.resources.settings.vm_settings.fields import OrOff
 from oned.resources.vms.attributes.topic import Topic

@@ -1,7 +1,5 @@
 """Ranks, VM groups, and NICs whose network the scheduler chooses."""
 
-from __future__ import annotations
-
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.ranks import RANK
 from oned.template.types import TEXT, Choice, Integer, bare, is_off

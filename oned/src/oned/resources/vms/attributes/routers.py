@@ -1,7 +1,5 @@
 """Floating addresses, which only the NICs of virtual routers may have."""
 
-from __future__ import annotations
-
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.types import BOOLEAN
 

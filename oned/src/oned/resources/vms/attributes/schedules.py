@@ -1,7 +1,5 @@
 """SCHED_ACTION. A new VM's vectors become rows of ``oned.resources.vms.schedules``."""
 
-from __future__ import annotations
-
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.schema import Repeated, Schema
 from oned.template.types import Choice, Integer, Pattern, Text

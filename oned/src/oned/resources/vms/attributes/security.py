@@ -1,7 +1,5 @@
 """The security groups and spoofing filters of NICs."""
 
-from __future__ import annotations
-
 from oned.resources.networks import filtering
 from oned.resources.vms.attributes.topic import Topic
 from oned.template import types

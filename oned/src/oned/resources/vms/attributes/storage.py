@@ -1,7 +1,5 @@
 """The choice of a system datastore's backend, and of the datastore for a new image."""
 
-from __future__ import annotations
-
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.vms.attributes.topic import Topic

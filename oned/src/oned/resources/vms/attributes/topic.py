@@ -3,8 +3,6 @@
 A topic's fields are the types of its vector's items.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """The UUID that a guest sees. ``oned.resources.vms.machine.uuids`` keeps it unique."""
 
-from __future__ import annotations
-
 import re
 
 from oned.resources.settings.vm_settings.fields import OrOff

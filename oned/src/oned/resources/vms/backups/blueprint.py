@@ -4,8 +4,6 @@ It leaves out what the server generates, and keeps everything else. The VM may b
 OpenNebula has written into a backup.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -14,7 +12,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
@@ -75,7 +73,7 @@ class Saved(NamedTuple):
                 for name in ("TEMPLATE", "USER_TEMPLATE")
             )
             return Saved(body.integer("UID"), spec, template, backup_settings.ELEMENT.read(body))
-        except (ValueError, StopIteration, RuntimeError, TemplateError):
+        except ValueError, StopIteration, RuntimeError, TemplateError:
             raise action_error("The backup's vm.xml is damaged") from None
 
     @property

@@ -4,8 +4,6 @@ DISK_IDs are reused, so each disk also gets an *identity*: a string, such as ``i
 it from other disks that have had its ID.
 """
 
-from __future__ import annotations
-
 import binascii
 from base64 import b64decode
 from collections.abc import Iterable, Mapping
@@ -53,7 +51,7 @@ def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
         )
     try:
         text = b64decode("".join(result["details"]["description"])).decode()
-    except (binascii.Error, UnicodeDecodeError):
+    except binascii.Error, UnicodeDecodeError:
         text = ""
     substitute = graphics.unknown_password(call)
     text = encryption.decrypt_description(call, backups.saved_vm(backup), text, substitute)

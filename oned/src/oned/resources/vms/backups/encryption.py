@@ -4,8 +4,6 @@ All keys come from ``one_key``, the zone's secret, so nothing more has to be kep
 own, so a host that backs up one VM cannot read the TPM of another.
 """
 
-from __future__ import annotations
-
 import hmac
 import re
 from base64 import b64decode, urlsafe_b64decode, urlsafe_b64encode

@@ -1,7 +1,5 @@
 """Decides what backups and restores do with a VM's UEFI variables and TPM state."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from oned.agent.protocol.backups import Capture, RestoreDisks

@@ -3,8 +3,6 @@
 A full backup gets a new image. An increment is added to an existing one, the VM's chain.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -5,8 +5,6 @@ because it becomes one Raft log entry. Further moves are queued in the table ``M
 has left a job, its next backup is a full one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Tells users beforehand when capturing a VM's disks at one instant will pause its guest."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from oned.model.calls.call import Call

@@ -1,7 +1,5 @@
 """The order of the backups that wait: users take turns, and each user's jobs go by priority."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from typing import Any, NamedTuple

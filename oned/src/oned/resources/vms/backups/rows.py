@@ -4,8 +4,6 @@ A backup job lists its VMs by status: outdated, backing up, updated or failed. T
 together with the rows.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.access.callers import Caller

@@ -3,8 +3,6 @@
 Ending a chain makes the next backup a full one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.calls.call import Call

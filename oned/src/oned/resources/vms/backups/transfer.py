@@ -7,8 +7,6 @@ KEEP_LAST is the number of backups to retain. The VM's operation is the task tha
 BACKUP state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace

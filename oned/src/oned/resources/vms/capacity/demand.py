@@ -1,7 +1,5 @@
 """The capacity that a VM needs, and its quota usage in each state."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A VM's CPU, vCPUs and memory, and how far they can change while it runs."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 from typing import NamedTuple
 

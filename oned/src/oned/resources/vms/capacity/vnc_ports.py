@@ -1,7 +1,5 @@
 """Reserves the VNC ports of hosts. Each port in use has a row in ``system_attributes``."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error

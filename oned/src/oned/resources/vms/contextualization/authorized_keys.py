@@ -7,11 +7,8 @@ key's fingerprint to its line, so that comments and options do not affect compar
 is not a valid key maps to itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from itertools import islice
-from typing import TypeAlias
 
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User
@@ -33,7 +30,7 @@ _LINES_MAX = 512
 _NAMED_MAX = 3
 """The most keys that a warning names."""
 
-KeyLines: TypeAlias = dict[str, str]
+type KeyLines = dict[str, str]
 
 
 def _parse(text: str) -> KeyLines:

@@ -1,7 +1,5 @@
 """A VM's CONTEXT: the variables that its guest reads from a CD-ROM."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@ OpenNebula reads them on its front-end. Here the datastore's SAFE_DIRS and RESTR
 for the PATH of an image. ``agent.guests.context_paths`` checks them again, after resolving links.
 """
 
-from __future__ import annotations
-
 import re
 from posixpath import basename, normpath
 

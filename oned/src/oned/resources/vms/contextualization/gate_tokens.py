@@ -4,9 +4,7 @@ A token has OpenNebula's format, so its own OneGate server accepts it too. It is
 It is computed with the TOKEN_PASSWORD of the *signer*, the user in the VM's CREATED_BY.
 """
 
-from __future__ import annotations
-
-from oned.advice import Advice, here
+from oned.base.advice import Advice, here
 from oned.model.access.callers import SERVER, Caller
 from oned.model.access.permissions import Right
 from oned.model.accounts.disclosure import TOKEN_PASSWORD

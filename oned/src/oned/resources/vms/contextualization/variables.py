@@ -4,8 +4,6 @@ No variable may copy a secret to a place that is shown in clear text: the templa
 the extra attributes of ``instantiate`` can all have different authors.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64encode
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Creates a VM."""
 
-from __future__ import annotations
-
 from oned.model import comparison
 from oned.model.calls.access import create
 from oned.model.calls.call import Call

@@ -3,8 +3,6 @@
 They have items that the server generated or the network gave, many of which are restricted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 

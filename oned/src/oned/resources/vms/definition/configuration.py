@@ -1,7 +1,5 @@
 """Changes the machine settings and the context of an existing VM, for ``updateconf``."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.calls.call import Call

@@ -1,7 +1,5 @@
 """Removes references to a deleted device or snapshot, before another one gets its ID."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection
 

@@ -1,7 +1,5 @@
 """Resolves a user's template into a VM's TEMPLATE, and takes its images and leases."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

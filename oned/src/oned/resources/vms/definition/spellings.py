@@ -8,14 +8,12 @@ always shown in canonical form, because clients calculate with them.
 ``vm.spec`` is that TEMPLATE.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from urllib.parse import parse_qsl, urlencode
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.common import checks
 from oned.model.pools.paths import BodyPath
 from oned.resources.vms import attributes

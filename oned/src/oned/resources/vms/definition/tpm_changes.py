@@ -4,8 +4,6 @@ A TPM may hold the keys of the guest's disks, so only ``TPM = [ MODEL = NO ]`` r
 OpenNebula's clients omit TPM, or send it empty.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.calls.failures import action_error

@@ -10,8 +10,6 @@ automatically, and have any of these functions:
 Paths come from users only through restricted attributes.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from importlib import import_module
 from pkgutil import iter_modules

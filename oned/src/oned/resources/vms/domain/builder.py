@@ -1,7 +1,5 @@
 """Holds the XML of a libvirt domain while the modules of this package, its topics, build it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """Adds drives, NICs and their controllers to a libvirt domain's XML."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

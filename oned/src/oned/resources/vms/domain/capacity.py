@@ -1,7 +1,5 @@
 """Adds memory, vCPUs and CPU shares to a libvirt domain's XML."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 from math import ceil
 

@@ -1,7 +1,5 @@
 """The serial port and the guest agent's channel."""
 
-from __future__ import annotations
-
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.domain.device_xml import add
 from oned.resources.vms.machine import hardware

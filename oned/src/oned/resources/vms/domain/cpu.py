@@ -1,7 +1,5 @@
 """Adds the CPU's model, features and topology to a libvirt domain's XML."""
 
-from __future__ import annotations
-
 from math import gcd
 
 from oned.model.calls.call import Call

@@ -1,7 +1,5 @@
 """libvirt's XML for one disk, NIC or controller. Boot, attach and detach all use it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Boots a kernel without a boot loader."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.resources.vms.domain.builder import Domain

@@ -1,7 +1,5 @@
 """Adds the graphical console, video and input devices to a libvirt domain's XML."""
 
-from __future__ import annotations
-
 from base64 import urlsafe_b64encode
 from hashlib import sha256
 

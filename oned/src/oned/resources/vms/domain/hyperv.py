@@ -1,7 +1,5 @@
 """Hyper-V enlightenments and timers, which make Windows guests faster."""
 
-from __future__ import annotations
-
 from oned.model.common.checks import is_yes
 from oned.resources.settings.vm_settings import fragments
 from oned.resources.vms.domain.builder import Domain

@@ -1,7 +1,5 @@
 """PCI devices of the host. libvirt binds each to vfio-pci while the guest runs."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.resources.vms import bus_addresses

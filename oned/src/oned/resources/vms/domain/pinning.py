@@ -1,7 +1,5 @@
 """The guest's NUMA nodes, their CPUs and memory on the host, and huge pages."""
 
-from __future__ import annotations
-
 from oned.resources.vms.capacity.dedicated import numa
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.domain.device_xml import add

@@ -1,7 +1,5 @@
 """The architecture and machine type, with their features, clock and power management."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes

@@ -3,8 +3,6 @@
 It cannot be appended: libvirt reads only the first of most elements, and its schema allows one.
 """
 
-from __future__ import annotations
-
 from typing import cast
 
 from lxml.etree import _Element as Node

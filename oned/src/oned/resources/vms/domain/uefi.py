@@ -1,7 +1,5 @@
 """Adds UEFI, Secure Boot and the TPM to a libvirt domain's XML."""
 
-from __future__ import annotations
-
 from oned.agent.protocol.devices import tpm_socket
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error

@@ -3,8 +3,6 @@
 No operation is open while a command runs, so the VM can be migrated or stopped meanwhile.
 """
 
-from __future__ import annotations
-
 from base64 import b64encode
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Such a domain is halted.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import HALTED, Report
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

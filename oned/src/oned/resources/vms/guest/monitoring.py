@@ -4,8 +4,6 @@ A host is lost if it is unreachable or cannot list its domains. An *inspection* 
 one VM, and its result corrects the VM's state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from oned.agent.protocol import Report

@@ -1,7 +1,5 @@
 """Decides whether a caller may open a tunnel to a VM, and where it leads."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model import activation

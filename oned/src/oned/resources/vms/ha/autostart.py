@@ -3,8 +3,6 @@
 The host's boot ID distinguishes that from a guest's own shutdown.
 """
 
-from __future__ import annotations
-
 from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

@@ -3,8 +3,6 @@
 Each decision checks the fence again, since the host may be back.
 """
 
-from __future__ import annotations
-
 from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

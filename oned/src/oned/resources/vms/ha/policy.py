@@ -3,8 +3,6 @@
 A VM's HA_POLICY overrides its cluster's, which overrides the zone's.
 """
 
-from __future__ import annotations
-
 from oned.config.kinds import HA_POLICY
 from oned.model import takeover
 from oned.model.calls.call import Call

@@ -3,8 +3,6 @@
 The host may still have stale libvirt domains of VMs that have since moved.
 """
 
-from __future__ import annotations
-
 import json
 
 from oned.model.calls.draft import Draft

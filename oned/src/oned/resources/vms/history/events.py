@@ -3,8 +3,6 @@
 An operation's row is deleted when it ends, so only its events show afterwards whether it succeeded.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import NamedTuple
 

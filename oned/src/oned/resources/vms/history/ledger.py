@@ -3,8 +3,6 @@
 The row has the VM's owner and size during that stay. It never changes once the record has ended.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Reads a VM's log as parsed lines, with the events that mark the stages of its operations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Each kind of notice contains a fixed text, its *notice marker*, by which it is found and removed.
 """
 
-from __future__ import annotations
-
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
 from oned.resources.vms.history import transitions

@@ -1,7 +1,5 @@
 """Records the transitions of a VM: its history, its log and its errors."""
 
-from __future__ import annotations
-
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
 from oned.model.common import checks

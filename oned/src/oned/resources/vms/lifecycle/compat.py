@@ -4,8 +4,6 @@ That format has no rows for a VM's placement (its reservation on a host) or its 
 progress. Both are derived from the VM and its one order, the pending request to its host.
 """
 
-from __future__ import annotations
-
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import demand, vnc_ports

@@ -6,12 +6,10 @@ VM's state, and does not block others. ``Run`` gives access to the VM, and ``eng
 methods of ``Operation``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
-from typing import Any, ClassVar, TypeAlias, TypeVar
+from typing import Any, ClassVar
 
 from msgspec import Struct
 
@@ -24,9 +22,8 @@ from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, Run, Timeout
 
 COPY_SECONDS = Timeout.COPY
 
-F = TypeVar("F", bound=Callable[..., Any])
 
-Shown: TypeAlias = State | Mapping[State, State] | None
+type Shown = State | Mapping[State, State] | None
 """A state, or one for each state that the operation began in. None keeps the current one."""
 
 
@@ -93,7 +90,7 @@ class Step:
         """The docstring of the step's method, for the life cycle reference."""
         return self.work.__doc__ or ""
 
-    def result(self, handler: F) -> F:
+    def result[F: Callable[..., Any]](self, handler: F) -> F:
         """Register the decorated method as the handler of this step's result, and return it."""
         self.handler = handler.__name__
         return handler
@@ -107,7 +104,7 @@ class Step:
         return replace(self, state=state, fails_to=fails_to)
 
 
-Next: TypeAlias = Step | Outcome
+type Next = Step | Outcome
 
 
 def step(

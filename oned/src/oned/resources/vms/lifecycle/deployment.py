@@ -1,10 +1,8 @@
 """Puts a VM on a host, for an administrator or for the scheduler."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
-from oned.advice import SETTINGS, here
+from oned.base.advice import SETTINGS, here
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, not_supported

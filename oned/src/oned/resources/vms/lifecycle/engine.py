@@ -9,8 +9,6 @@ An *interposed* order, such as the takeover of a VM from a fenced host, must fin
 current step is ordered again.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Lists a VM's known data in the orders that delete files, so that hosts delete nothing else."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Work
 from oned.agent.protocol.devices import TPM_STATE
 from oned.agent.protocol.expectations import Expected

@@ -1,7 +1,5 @@
 """Keeps a VM's VMGROUP attribute consistent with its row in the table of VM group members."""
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error

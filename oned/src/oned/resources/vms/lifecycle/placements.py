@@ -1,7 +1,5 @@
 """Placements: the rows that reserve a VM's resources on each host that may have it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import StrEnum
 from typing import NamedTuple

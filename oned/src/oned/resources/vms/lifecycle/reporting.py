@@ -3,8 +3,6 @@
 The ``note`` functions add to ``run.events``, which ``engine.transition`` writes to the VM's log.
 """
 
-from __future__ import annotations
-
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.vms.history.events import UNQUEUED, Event, Stage

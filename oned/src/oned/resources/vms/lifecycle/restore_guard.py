@@ -6,8 +6,6 @@ point, and is undecided while a source that may have it has not answered. ``kind
 operation.
 """
 
-from __future__ import annotations
-
 from oned.model import comparison
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call

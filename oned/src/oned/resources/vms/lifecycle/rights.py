@@ -1,7 +1,5 @@
 """The right that an action on a VM needs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from itertools import cycle

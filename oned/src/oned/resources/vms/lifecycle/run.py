@@ -3,8 +3,6 @@
 A *stored placement* only holds the files of a stopped or undeployed VM.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from enum import IntEnum

@@ -3,8 +3,6 @@
 The zone's level decides which stored format is written.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 

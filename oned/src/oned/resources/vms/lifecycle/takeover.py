@@ -7,8 +7,6 @@ A *leftover* stores the clean-up of a retired placement on a fenced host, withou
 anything.
 """
 
-from __future__ import annotations
-
 import json
 
 from oned.agent.protocol import Work

@@ -3,8 +3,6 @@
 It is built for the host and datastore in the VM's current history record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save

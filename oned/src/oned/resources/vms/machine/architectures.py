@@ -1,7 +1,5 @@
 """Matches the architecture of a guest with that of a host."""
 
-from __future__ import annotations
-
 from oned.model.calls.failures import action_error
 from oned.resources.hosts import Host
 from oned.resources.settings.vm_settings.fields import ARM

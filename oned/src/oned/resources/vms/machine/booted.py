@@ -4,8 +4,6 @@ The guest's memory can only be migrated to, or restored on, a host that has both
 record, such as an imported one, counts as booted on its last host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.agent.protocol import Result

@@ -4,8 +4,6 @@ A *flag* is a CPU feature to require, or with a minus to remove. A legacy VM kee
 release 0.2.
 """
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.resources.clusters import Cluster
 from oned.resources.hosts.model import Host

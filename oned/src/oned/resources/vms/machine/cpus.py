@@ -5,8 +5,6 @@ So anything uncertain passes: a list that a host does not report, another archit
 that RAW XML describes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Hashable
 from functools import lru_cache

@@ -4,8 +4,6 @@ Below zone level 4, which means that an older server is still present, only the 
 CPU_MODEL apply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from itertools import chain

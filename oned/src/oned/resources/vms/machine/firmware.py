@@ -1,7 +1,5 @@
 """A VM's UEFI variables and TPM state, which are files in its directory."""
 
-from __future__ import annotations
-
 from posixpath import basename
 
 from oned.agent.protocol.adoption import VARIABLES_SUFFIX

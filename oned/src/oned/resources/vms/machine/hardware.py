@@ -7,8 +7,6 @@ first deployment.
 refuse on every host are refused at creation.
 """
 
-from __future__ import annotations
-
 from base64 import urlsafe_b64encode
 from collections.abc import Callable, Mapping
 from contextlib import suppress

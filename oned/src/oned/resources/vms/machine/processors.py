@@ -5,8 +5,6 @@ that vendor. With ``host-passthrough`` it also sees the physical model. libvirt 
 Whatever a host does not report passes.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.resources.hosts.model import Host

@@ -3,8 +3,6 @@
 Hosts address a domain by its UUID, so a VM with another's could block it, or be taken for it.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.calls.call import Call

@@ -1,7 +1,5 @@
 """Handlers of the API methods that create and change VMs."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.model.access.permissions import Right

@@ -1,7 +1,5 @@
 """Starts, queues and cancels backups. Jobs and scheduled actions queue them; users start them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.access.permissions import Right

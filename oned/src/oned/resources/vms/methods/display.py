@@ -6,8 +6,6 @@ nothing. A VM without these rows, below level 4 or before the data migration, is
 body.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

@@ -4,12 +4,10 @@ One log entry starts the operation and marks the action as done. So it runs exac
 the leader fails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 
-from oned.errors import TemplateError
+from oned.base.errors import TemplateError
 from oned.model.access.callers import SERVER
 from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import Draft

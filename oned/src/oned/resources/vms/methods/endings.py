@@ -4,8 +4,6 @@ Only the events in the VM's log count, so older errors, later operations and fai
 an ending. If the log no longer has the end, the status is "unknown".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cached_property
 from itertools import chain

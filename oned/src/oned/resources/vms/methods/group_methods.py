@@ -1,7 +1,5 @@
 """``one.vm.vmgroupadd`` and ``one.vm.vmgroupdel``."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error

@@ -2,8 +2,6 @@
 creation.
 """
 
-from __future__ import annotations
-
 from oned.model.calls.draft import UPDATED, Draft
 from oned.resources.vms import attributes
 from oned.resources.vms.definition import spellings

@@ -1,7 +1,5 @@
 """``one.host.maintenance``, which reports the progress of a host's maintenance."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.model.access.permissions import Right

@@ -1,7 +1,5 @@
 """``one.vm.migrate``."""
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call

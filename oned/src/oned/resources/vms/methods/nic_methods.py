@@ -1,7 +1,5 @@
 """``one.vm.attachnic``, which may ask the scheduler for a network."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from oned.model.calls.call import Call

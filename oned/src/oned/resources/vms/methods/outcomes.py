@@ -5,8 +5,6 @@ started with that method after this position. The answer comes from the events i
 log, so older errors, later operations and failovers do not change it.
 """
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

@@ -1,7 +1,5 @@
 """Shows a VM's open operation and orders, its requests to hosts, with their last known progress."""
 
-from __future__ import annotations
-
 import json
 
 from oned.model.access.permissions import Right

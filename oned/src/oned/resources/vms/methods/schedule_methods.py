@@ -1,7 +1,5 @@
 """``one.vm.schedadd``, ``schedupdate`` and ``scheddelete``."""
 
-from __future__ import annotations
-
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

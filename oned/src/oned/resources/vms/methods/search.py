@@ -1,7 +1,5 @@
 """The query of ``one.vmpool.info``, such as ``VM.NAME=web&VM.TEMPLATE.NIC[*].IP=10.0.``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any

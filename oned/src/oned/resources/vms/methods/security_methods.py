@@ -1,7 +1,5 @@
 """Attaches security groups to NICs, tracks where hosts need them, and shows what is in force."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Literal

@@ -1,7 +1,5 @@
 """Handlers of the API methods that read one VM, lists of VMs, and a VM's log."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import replace
 from functools import partial

@@ -3,8 +3,6 @@
 Such NICs are closed. A ``Ports`` row has the filters of one VM on one host, and their status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from oned.model.calls.call import Call

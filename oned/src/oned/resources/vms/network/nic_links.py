@@ -4,8 +4,6 @@ hosts.
 These are its *link settings*. NIC_DEFAULT is the VM's attribute with defaults for all of its NICs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from ipaddress import IPv4Address
 from zlib import crc32

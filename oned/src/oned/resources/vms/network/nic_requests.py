@@ -1,7 +1,5 @@
 """Turns a VM's NIC back into the vector that asks for the same one in a template."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 

@@ -3,11 +3,8 @@
 An *automatic* NIC has NETWORK_MODE = auto, and is *unconnected* until a network is chosen for it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
-from typing import TypeAlias
 
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
@@ -34,7 +31,7 @@ DERIVED = (
 )
 INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
 
-_Nics: TypeAlias = Sequence[Mapping[str, str]]
+type _Nics = Sequence[Mapping[str, str]]
 
 
 def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:

@@ -4,8 +4,6 @@ Only NICs that were imported from OpenNebula have such own values. As in OpenNeb
 the network changes only the values that a NIC lacks, or that equal the network's former ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model import activation

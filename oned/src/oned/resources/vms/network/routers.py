@@ -1,7 +1,5 @@
 """Updates a virtual router's ports and members when its VMs and their NICs come and go."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.calls.draft import Draft

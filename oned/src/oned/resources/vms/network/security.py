@@ -1,7 +1,5 @@
 """The security groups and spoofing filters of a VM's NICs."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv6Address

@@ -1,7 +1,5 @@
 """Takes over a VM that OpenNebula deployed, when its zone is activated."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The first part of a backup, which copies a VM's disks on their host."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from posixpath import dirname
 from typing import Literal

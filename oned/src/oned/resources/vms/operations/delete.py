@@ -1,7 +1,5 @@
 """``recover --delete`` and ``--delete-db``, which interrupt any operation."""
 
-from __future__ import annotations
-
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Role, Run

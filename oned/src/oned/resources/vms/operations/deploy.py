@@ -1,7 +1,5 @@
 """The first start of a VM on a host; ``lifecycle.deployment`` checks host and datastore."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.common import checks
 from oned.model.tables.levels import Level

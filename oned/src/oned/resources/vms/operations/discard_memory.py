@@ -1,7 +1,5 @@
 """``poweroff-hard`` and ``undeploy-hard`` of a VM whose guest is saved in a checkpoint, a file."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State

@@ -1,7 +1,5 @@
 """Attaches a disk to a VM, for ``one.vm.attach``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template

@@ -1,7 +1,5 @@
 """Detaches a disk from a VM, for ``one.vm.detach``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, integer

@@ -1,7 +1,5 @@
 """Grows a VM's disk, for ``one.vm.diskresize``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error

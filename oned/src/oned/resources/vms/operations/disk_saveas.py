@@ -1,7 +1,5 @@
 """``one.vm.disksaveas``, which also copies the disks of a VM that is cloned or saved."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.agent.protocol import Result, Work

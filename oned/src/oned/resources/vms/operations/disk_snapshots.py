@@ -1,7 +1,5 @@
 """``one.vm.disksnapshotcreate``, ``-revert``, ``-delete`` and ``-rename``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

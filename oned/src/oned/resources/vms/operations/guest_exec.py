@@ -1,7 +1,5 @@
 """Runs a command in a guest, for ``one.vm.exec``, ``retryexec`` and ``cancelexec``."""
 
-from __future__ import annotations
-
 import shlex
 from base64 import b64decode
 

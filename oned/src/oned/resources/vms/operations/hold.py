@@ -1,7 +1,5 @@
 """The actions ``hold`` and ``release``, which keep a VM from the scheduler and hand it back."""
 
-from __future__ import annotations
-
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run

@@ -1,7 +1,5 @@
 """Asks a host again when its report, which may be outdated, disagrees with a VM's state."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State

@@ -3,8 +3,6 @@
 Only the source host's record of the handover says where the VM is.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.migration import Arrival
 from oned.model.calls.call import Call

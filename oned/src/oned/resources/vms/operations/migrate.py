@@ -5,8 +5,6 @@ the guest has written nothing, so any failure gives up. Afterwards the VM never 
 suspended VM, loading only adapts the checkpoint to the target.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import CHECKPOINT, Result, Work
 from oned.agent.protocol.migration import Adopt, Candidate
 from oned.model.calls import wording

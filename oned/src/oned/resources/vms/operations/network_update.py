@@ -1,7 +1,5 @@
 """Gives a VM the current settings of one of its networks."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.devices import Relink
 from oned.agent.protocol.links import Uplink

@@ -1,7 +1,5 @@
 """Attaches a NIC or an alias to a VM, for ``one.vm.attachnic``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.calls.failures import referenced
 from oned.model.vm_states import State

@@ -1,7 +1,5 @@
 """Detaches a NIC or an alias from a VM, for ``one.vm.detachnic``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error

@@ -1,7 +1,5 @@
 """Changes the bandwidth limits of a NIC, for ``one.vm.updatenic``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.devices import LimitNic
 from oned.config.restricted import BANDWIDTH_LIMITS

@@ -4,8 +4,6 @@ The guest is off, so no host is contacted: ``begin`` makes the change, and ends 
 returning ``COMMIT``. A VM that has a host also gets a new history record.
 """
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, referenced
 from oned.model.calls.registry import Registry, integer, template

@@ -1,7 +1,5 @@
 """``reboot`` and ``reboot-hard``."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State

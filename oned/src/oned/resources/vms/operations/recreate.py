@@ -1,7 +1,5 @@
 """``recover --recreate``, which interrupts any operation."""
 
-from __future__ import annotations
-
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import demand

@@ -4,8 +4,6 @@ Such a VM's files are stored on a storage host or in a shared directory. A stopp
 checkpoint, a file with its guest's memory.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.migration import Adopt, Arrival
 from oned.model.calls.failures import action_error

@@ -1,7 +1,5 @@
 """Sets and clears RESCHED. ``oned.resources.vms.scheduler.rescheduling`` acts on it."""
 
-from __future__ import annotations
-
 from oned.model.vm_states import State
 from oned.resources.hosts import maintenance
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run

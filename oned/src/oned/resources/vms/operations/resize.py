@@ -1,7 +1,5 @@
 """Changes a VM's CPU, vCPUs and memory, for ``one.vm.resize``."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 
 from oned.agent.protocol import Result, Work, guests

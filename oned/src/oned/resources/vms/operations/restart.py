@@ -1,7 +1,5 @@
 """The operations that the zone begins for the VMs of a host that was fenced or has rebooted."""
 
-from __future__ import annotations
-
 import re
 
 from oned.agent.protocol import Result, Work

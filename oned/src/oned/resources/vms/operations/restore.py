@@ -1,7 +1,5 @@
 """Overwrites a VM's disks with a backup, for ``one.vm.restore``."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from oned.agent.protocol import Result, Work

@@ -1,7 +1,5 @@
 """``resume``, for a VM that is powered off, unknown or halted."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State

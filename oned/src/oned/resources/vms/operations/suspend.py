@@ -1,7 +1,5 @@
 """``onevm suspend``, and ``onevm resume`` of a suspended VM."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.guests import Checkpoint, CheckpointVerb
 from oned.model.calls.call import Call

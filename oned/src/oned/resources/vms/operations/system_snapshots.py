@@ -1,7 +1,5 @@
 """Snapshots of memory and disks: ``one.vm.snapshotcreate``, ``-revert`` and ``-delete``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.agent.protocol import Result, Work

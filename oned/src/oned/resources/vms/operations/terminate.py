@@ -3,8 +3,6 @@
 The *teardown* is the steps that destroy the VM's domain and delete its disks on each of its hosts.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State

@@ -4,8 +4,6 @@ The files then form the *stored copy*, on a storage host or in a shared director
 checkpoint, a file with the guest's memory.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.placements import Reserve
 from oned.model.vm_states import State

@@ -1,7 +1,5 @@
 """``one.vm.updateconf``; ``definition.configuration`` changes the VM's TEMPLATE."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.access.permissions import Right
 from oned.model.calls import wording

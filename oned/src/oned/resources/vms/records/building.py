@@ -5,8 +5,6 @@ name and owner, for each object that the VM uses. A ``Key`` names such an object
 element and its ID. The database may have the format of any release.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache, lru_cache
 from hashlib import blake2b

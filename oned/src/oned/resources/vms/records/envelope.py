@@ -4,8 +4,6 @@ A sealed record is compressed JSON under AES-SIV, with a key derived from ``one_
 secret. AES-SIV needs no nonce, so sealing is deterministic. The header is authenticated too.
 """
 
-from __future__ import annotations
-
 import base64
 import hmac
 import zlib
@@ -17,7 +15,7 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
 from oned.agent.protocol.records import LENGTH_MAX, VERSION, Header, header_of
-from oned.errors import OnedError
+from oned.base.errors import OnedError
 from oned.model.pools.encryption import AttributeCipher
 from oned.resources.vms.records.model import VmRecord
 

@@ -3,8 +3,6 @@
 Hosts keep records across upgrades, so add only fields with defaults.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from oned.agent.protocol.records import Stamp

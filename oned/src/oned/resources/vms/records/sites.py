@@ -3,8 +3,6 @@
 Some orders, the requests to a host, carry the record there.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

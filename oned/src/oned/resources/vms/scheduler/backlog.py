@@ -1,7 +1,5 @@
 """The order in which pending VMs are tried: owners get equal shares of the scheduler's time."""
 
-from __future__ import annotations
-
 import heapq
 from collections import OrderedDict
 

@@ -4,17 +4,13 @@ A ``Request`` describes the VM's needs, and an offer a candidate host or datasto
 reserved here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from oned.resources.hosts.model import Capacity
 
-T = TypeVar("T")
-
-Connections: TypeAlias = tuple[tuple[int, int], ...]
+type Connections = tuple[tuple[int, int], ...]
 """Pairs of a NIC_ID and a network."""
 
 _IDS_SHOWN = 10
@@ -273,7 +269,7 @@ def _suitable_datastores(
     return sorted(usable, key=DatastoreOffer.rank)
 
 
-def _some(candidates: Iterable[T], otherwise: str) -> Iterator[T]:
+def _some[T](candidates: Iterable[T], otherwise: str) -> Iterator[T]:
     """Yield the candidates, or raise ``NoPlacement`` with the message ``otherwise`` if there are
     none.
     """

@@ -4,8 +4,6 @@
 requirement and rank expressions for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import cache, partial
 

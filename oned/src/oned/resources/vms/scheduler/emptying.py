@@ -4,8 +4,6 @@
 of a maintenance stops all further moves at once. ``offers`` has the available hosts.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import NamedTuple
 

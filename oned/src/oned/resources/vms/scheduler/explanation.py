@@ -3,8 +3,6 @@
 Nothing is changed. The generators yield regularly, so that other calls can run meanwhile.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from oned.manual import cite

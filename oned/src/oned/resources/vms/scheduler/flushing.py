@@ -4,8 +4,6 @@ It uses the scheduler's choice of a host and the checks of a migration, but star
 migration's rows and orders costs ten times as much. ``offers`` has the available hosts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 
 from oned.model.calls.call import Call

@@ -3,8 +3,6 @@
 ``Connections`` are pairs of a NIC ID and a network ID.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

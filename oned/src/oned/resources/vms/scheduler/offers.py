@@ -1,7 +1,5 @@
 """The leader's in-memory view of the hosts and system datastores that take new VMs."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Iterator
 

@@ -6,12 +6,10 @@ any order, and any of them may fail. They are only planned here, in ``Optimizer.
 A ``Bin`` is a host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from oned.resources.hosts.model import Capacity
 from oned.resources.vms.scheduler.scoring import Sliced
@@ -60,7 +58,7 @@ class Bin:
         self.free = Capacity(*(a - sign * b for a, b in zip(self.free, guest.needs, strict=True)))
 
 
-Search: TypeAlias = Callable[[Guest, Sequence[Bin], Mapping[int, int]], Sliced[Bin | None]]
+type Search = Callable[[Guest, Sequence[Bin], Mapping[int, int]], Sliced[Bin | None]]
 """Finds the first of the hosts that a VM may move to, given the targets of other VMs."""
 
 

@@ -1,7 +1,5 @@
 """The scheduler acts with the rights of each VM's owner."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 

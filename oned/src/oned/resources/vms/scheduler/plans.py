@@ -5,8 +5,6 @@ through READY and APPLYING to DONE or ERROR. An action changes its state in the 
 begins its migration, so a new leader neither skips nor repeats it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oned.model.access.permissions import Right

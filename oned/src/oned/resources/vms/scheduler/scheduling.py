@@ -7,8 +7,6 @@ A ``Screening`` has the result of evaluating a VM's requirement and rank express
 A CLONING VM waits for its images.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from copy import copy
 

@@ -3,10 +3,7 @@
 The VM's owner decides how costly these are, so the work is limited, and yields regularly.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterable
-from typing import TypeAlias, TypeVar
 
 from oned.model.calls.failures import action_error
 from oned.resources.vms.attributes.requirements import expressions
@@ -15,9 +12,7 @@ from oned.resources.vms.attributes.requirements.patterns import Budget, TooExpen
 from oned.template import ranks
 from oned.template.types import BadValue
 
-T = TypeVar("T")
-
-Sliced: TypeAlias = Generator[None, None, T]
+type Sliced[T] = Generator[None, None, T]
 """A computation that yields after every few milliseconds, and returns its result."""
 
 STEPS_EACH = 50_000

@@ -3,8 +3,6 @@
 If the VM has no rank, the zone's default policy applies.
 """
 
-from __future__ import annotations
-
 import re
 from collections import ChainMap
 from collections.abc import Iterable, Iterator

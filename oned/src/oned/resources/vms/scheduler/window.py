@@ -4,8 +4,6 @@ The window opens with the first VM that it holds back. It releases all of them w
 over, or when it holds SCHED_MAX_WND_LENGTH VMs.
 """
 
-from __future__ import annotations
-
 from oned.config.cloud import SchedulerSettings
 
 

@@ -1,7 +1,5 @@
 """Adds, changes and deletes the scheduled actions of a VM in a draft."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.access.callers import ONEADMIN

@@ -1,7 +1,5 @@
 """The rows of scheduled actions. A VM's body has only their ids."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 These are *power actions*. They also include reboot, hold and release.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from oned.model.calls.draft import Draft

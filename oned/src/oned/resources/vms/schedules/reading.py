@@ -1,7 +1,5 @@
 """Validates a SCHED_ACTION vector, and translates it into an API call."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

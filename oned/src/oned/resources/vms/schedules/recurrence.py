@@ -1,7 +1,5 @@
 """The times of a repeated action. Days are those of UTC, so that all servers agree."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from itertools import count

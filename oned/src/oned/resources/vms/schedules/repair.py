@@ -1,7 +1,5 @@
 """Reschedules the actions that ran or expired early because a clock was wrongly in the future."""
 
-from __future__ import annotations
-
 from oned.fitness.clocks import JUMP_SECONDS, is_future
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

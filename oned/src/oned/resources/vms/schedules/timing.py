@@ -3,8 +3,6 @@
 The zone's time, ``call.now``, stays behind the servers' clocks until their jump is accepted.
 """
 
-from __future__ import annotations
-
 from oned.fitness.clocks import is_future
 from oned.model.calls.call import Call
 from oned.model.leaps import Leaps

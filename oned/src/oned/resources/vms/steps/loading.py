@@ -4,8 +4,6 @@ Such a *loaded* guest has written nothing and keeps its checkpoint, the file wit
 loading fails, the VM can stay where it was.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.guests import Checkpoint
 from oned.model.tables.levels import Level

@@ -3,8 +3,6 @@
 Whether the domain runs counts more than whether the host reports success.
 """
 
-from __future__ import annotations
-
 import re
 
 from oned.agent.protocol import Result

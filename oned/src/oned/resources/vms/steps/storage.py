@@ -4,8 +4,6 @@ Like a placement on a host, it has a role: home if it is the current one, and ta
 the files move. The *keeper* is the datastore that gets the files of a VM on local storage.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from oned.agent.protocol import Location, Work

@@ -1,7 +1,5 @@
 """Takes a VM off its hosts. No volume is deleted before every host has stopped the VM's domain."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State

@@ -1,7 +1,5 @@
 """Decides whether storage can fence a VM's host, that is, stop all its writes to the VM's disks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from oned.model.calls.call import Call

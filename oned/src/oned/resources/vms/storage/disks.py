@@ -3,8 +3,6 @@
 A *disk target* is the disk's device name in the guest, such as vda.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from string import ascii_lowercase
 

@@ -4,8 +4,6 @@ The VM holds these images until it ends, so any host can fetch them again. Each 
 vector in the VM's TEMPLATE, which users cannot write.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 

@@ -5,8 +5,6 @@ image is free once the guest's host reports that the guest has ended, or is out 
 option is meant for a host that is gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

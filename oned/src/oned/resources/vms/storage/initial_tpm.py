@@ -4,8 +4,6 @@ A TPM is an identity and holds keys. So one VM at a time gets it from a restore,
 the backup's owner or of the user who restored it.
 """
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.vm_states import State

@@ -3,8 +3,6 @@
 Other disks never count, so that a data disk cannot bring its own keys for Secure Boot.
 """
 
-from __future__ import annotations
-
 import math
 
 from oned.agent.protocol import InitialVariables

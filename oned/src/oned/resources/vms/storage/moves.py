@@ -5,8 +5,6 @@ storage. A thin clone or a link stays one, also on local storage: its image is o
 datastore, which every host of the VM mounts. So LN_TARGET, quotas and snapshots remain valid.
 """
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error

@@ -1,7 +1,5 @@
 """Creates the persistent images that a new VM asks for, in the transaction that creates the VM."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.calls.call import Call

@@ -1,7 +1,5 @@
 """Where the files of stopped and undeployed VMs are kept, and where such VMs can resume."""
 
-from __future__ import annotations
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.tables.orders import DUMMY

@@ -1,7 +1,5 @@
 """Decides how a VM's disks are stored, how much space they take, and how hosts find them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, MutableMapping
 
 from lxml import etree

@@ -1,7 +1,5 @@
 """Starts the adoption of imported images and VMs in batches, and then activates the zone."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from oned.model import activation

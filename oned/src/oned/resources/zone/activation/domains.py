@@ -6,8 +6,6 @@ script gives these *trials* to the libvirt of their hosts, and looks at the UEFI
 states that the adoption would copy. Nothing is stored or started.
 """
 
-from __future__ import annotations
-
 import re
 import zlib
 from base64 import b64decode
@@ -162,7 +160,7 @@ def _decoded(text: str) -> str:
     """Return what ``SCRIPT`` has compressed and encoded, or "" if the text is damaged."""
     try:
         return zlib.decompressobj().decompress(b64decode(text), _BYTES_MAX).decode(errors="replace")
-    except (ValueError, zlib.error):
+    except ValueError, zlib.error:
         return ""
 
 

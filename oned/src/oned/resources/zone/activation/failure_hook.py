@@ -5,8 +5,6 @@ cannot work here, because the zone releases a VM only from a host that it knows 
 HA_POLICY and each host's fence device do that work instead.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 from getopt import GetoptError, gnu_getopt

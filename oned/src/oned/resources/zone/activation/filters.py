@@ -3,8 +3,6 @@
 The controller puts the host's real rule set into the shell function ``rules``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from oned.agent.protocol.rulesets import Ruleset

@@ -3,8 +3,6 @@
 A *firmware source* is such a file that the VM's directory lacks. It is on the VM's last host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from posixpath import basename, normpath
 from shlex import quote

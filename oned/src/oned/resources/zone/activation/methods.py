@@ -5,8 +5,6 @@ over) each image and VM. A restored zone is a copy, which stays inactive while i
 alive.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from msgspec.structs import replace

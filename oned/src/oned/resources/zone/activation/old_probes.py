@@ -1,7 +1,5 @@
 """Names the custom monitoring scripts (probes) of an OpenNebula cloud. None of them runs here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from oned.resources.zone.activation.old_settings import Concern

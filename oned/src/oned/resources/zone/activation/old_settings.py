@@ -4,16 +4,14 @@ They are in the templates of hosts and clusters, and in the configuration files 
 is reported as a ``Concern``, both by the import's dry run and before the zone's activation.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from shlex import quote
 from typing import Any, NamedTuple
 
+from oned.base.errors import TemplateError
 from oned.config.restricted import IO_LIMITS
-from oned.errors import TemplateError
 from oned.model.common import checks
 from oned.resources.datastores import Datastore, backends
 from oned.resources.networks import links
@@ -125,7 +123,7 @@ def of_files(files: Mapping[str, str], cloud: Cloud) -> Iterator[tuple[str, Conc
     for name, text in sorted(files.items()):
         try:
             yield from ((name, concern) for concern in readers[name](text, cloud))
-        except (TemplateError, ValueError, RecursionError):
+        except TemplateError, ValueError, RecursionError:
             yield name, Concern("It cannot be read", "Compare it with the default yourself.")
 
 

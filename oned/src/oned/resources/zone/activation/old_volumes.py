@@ -4,8 +4,6 @@ Before the zone is activated, each storage backend's ``Survey`` compares them wi
 reports. The *adopter* is the host that will take a volume over.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 

@@ -5,8 +5,6 @@ script. Each line of its output is a keyword and a value. The result is a ``Verd
 which prevent the zone's activation, and notes, which do not.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from collections import defaultdict

@@ -3,8 +3,6 @@
 OpenNebula lets libvirt run swtpm. Here the agent does, which asks more of a host.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

@@ -4,8 +4,6 @@
 link.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from posixpath import basename
 

@@ -5,8 +5,6 @@ accounts, yet need an administrator to promote or resume them. They change only 
 oneadmin, as a restore does: see ``oned.resources.federation.rebuilds``.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import msgspec

@@ -4,12 +4,10 @@ Every change is encrypted on its way into the log, so writing a row again encryp
 that can hold credentials has a migration that does so. ``digests`` has those for passwords.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import partial
 
-from oned.constants import CREDENTIAL_MIGRATIONS
+from oned.base.constants import CREDENTIAL_MIGRATIONS
 from oned.model.accounts import protection, stored_secrets
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import DECLARED, PROGRESS, DataMigration, Progress

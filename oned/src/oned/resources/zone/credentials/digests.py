@@ -9,12 +9,10 @@ change that stores one also makes the migration visit that row, so the zone coun
 for as long as it has any.
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 
-from oned.constants import CREDENTIAL_MIGRATIONS
+from oned.base.constants import CREDENTIAL_MIGRATIONS
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import passwords, protection
 from oned.model.accounts.users import User

@@ -1,7 +1,5 @@
 """Implements ``one.zone.protectcredentials``, which turns on the protection of credentials."""
 
-from __future__ import annotations
-
 from oned.model.accounts import protection
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, action_error, transient, unauthorized

@@ -8,12 +8,10 @@ The migrations also run once at the upgrade that brings them. Earlier releases l
 replaced keys, and guests' passwords unprotected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from functools import partial
 
-from oned.constants import CREDENTIAL_MIGRATIONS
+from oned.base.constants import CREDENTIAL_MIGRATIONS
 from oned.model.accounts import protection, stored_secrets
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import DECLARED, PROGRESS, DataMigration, Progress

@@ -1,7 +1,5 @@
 """Authorizes the methods of ``onedb``, and renews the token that detects outdated repairs."""
 
-from __future__ import annotations
-
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

@@ -1,7 +1,5 @@
 """Implements ``one.zone.bodies`` and ``one.zone.setbody``, which read and replace stored XML."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Turns an edited XML body back into an object, and refuses edits that would be lost."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -10,8 +10,6 @@ and its history, so that no bill changes, and are deleted only by whole months.
 
 # ruff: noqa: S608  # the statements are made of constants
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple

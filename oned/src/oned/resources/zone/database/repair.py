@@ -4,8 +4,6 @@ A repair is a list of fixes, with guards: preconditions that certain rows exist 
 *repair token* changes with each repair or edit, so that outdated repairs are refused.
 """
 
-from __future__ import annotations
-
 from decimal import Decimal
 from typing import assert_never
 

@@ -4,8 +4,6 @@ After a restore, a VM is reclaimed from the copy of its definition that its host
 holds that VM, the draft, and the obstacles that an administrator must remove first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model import comparison

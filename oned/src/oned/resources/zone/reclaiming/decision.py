@@ -6,8 +6,6 @@ from one differing VM to another, even in a circle. Such VMs are reclaimed toget
 first, and then all book.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ The ``Intake`` holds the VM, the draft, notes for the administrator, and the obs
 the change.
 """
 
-from __future__ import annotations
-
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import NO_EGID, User

@@ -4,8 +4,6 @@ After a restore, a VM is reclaimed from its record, which is on its host and als
 images. The ``Intake`` holds that VM, the draft, and the obstacles that prevent the change.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 
 from oned.model.common import usage

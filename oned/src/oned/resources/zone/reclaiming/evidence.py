@@ -4,8 +4,6 @@ A ``Difference`` has the newest record, and what each host has of the VM. If no 
 ``Blocked`` tells the administrator what to do.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from oned.model import comparison

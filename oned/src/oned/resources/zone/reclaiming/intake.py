@@ -4,10 +4,8 @@ An ID in the record may now belong to another object, and a name to another tena
 counts only if it was assigned before the restored point, and a name only together with its owner.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from oned.model import comparison
 from oned.model.access.callers import ONEADMIN
@@ -21,8 +19,6 @@ from oned.model.pools.objects import PoolObject
 from oned.resources.datastores import Datastore
 from oned.resources.vms.records.model import Reference, VmRecord
 from oned.resources.zone.restores import former_ids
-
-T = TypeVar("T", bound=PoolObject)
 
 _OWNER_BITS = 0o700
 _GROUP_BITS = 0o070
@@ -111,7 +107,7 @@ class Intake:
         """
         return oid <= self._common_ids.get(model.KIND.table, -1)
 
-    def same(self, model: type[T], oid: int) -> T | None:
+    def same[T: PoolObject](self, model: type[T], oid: int) -> T | None:
         """Return the object with this ID if it is the one that the record means, otherwise None."""
         current = self.call.peek(model, oid)
         recorded = self.reference(model, oid)
@@ -120,7 +116,7 @@ class Intake:
         has_owner = not model.KIND.per_owner or current.uname == recorded.uname
         return current if current.name == recorded.name and has_owner else None
 
-    def find(self, model: type[T], oid: int) -> T | None:
+    def find[T: PoolObject](self, model: type[T], oid: int) -> T | None:
         """Return this zone's object for the ID ``oid`` in the record, or None if there is none.
 
         That is the same object, or else one that was created again with its name and owner. If the
@@ -130,7 +126,7 @@ class Intake:
             return current
         return self.namesake(model, oid, self.heir(self.reference(model, oid)))
 
-    def namesake(self, model: type[T], oid: int, owner: User) -> T | None:
+    def namesake[T: PoolObject](self, model: type[T], oid: int, owner: User) -> T | None:
         """Return the object of ``owner`` with the name that the record gives ``oid``, or None.
 
         An object does not count if it predates the restored point and has another owner than the

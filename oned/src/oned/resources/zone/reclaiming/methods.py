@@ -3,8 +3,6 @@
 To *dismiss* a difference is to keep the database's version.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import StrEnum
 

@@ -3,8 +3,6 @@
 The ``Intake`` holds the VM, the draft, and the obstacles that prevent the change.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ A VM record's stamp has the Raft index and the history at which it was written. 
 as a dotted ID.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

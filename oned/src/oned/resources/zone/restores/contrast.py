@@ -4,8 +4,6 @@ Each difference is a clause such as "it has gained disk 2". ``known`` is the res
 version. ``later`` is from a record, the copy of the VM's definition on its host.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple, Self

@@ -9,8 +9,6 @@ A database whose whole directory has moved looks for its original in the same wa
 restored only if it finds one, or lacks something that a host has seen: see ``reverts``.
 """
 
-from __future__ import annotations
-
 from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 

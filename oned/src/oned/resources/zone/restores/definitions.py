@@ -5,8 +5,6 @@ field or attribute is compared without a change here. A part's name appears in m
 never does.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

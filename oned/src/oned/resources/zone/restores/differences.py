@@ -4,8 +4,6 @@ While a VM has such a difference, it is locked, and the addresses, ports and ima
 held, so that no other VM gets them.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from msgspec import Struct

@@ -4,8 +4,6 @@
 replaces.
 """
 
-from __future__ import annotations
-
 from oned.model.federation.membership import Membership, Role
 
 _ONE_AUTH = (

@@ -3,8 +3,6 @@
 Those IDs mean the same on both sides of that point.
 """
 
-from __future__ import annotations
-
 from oned.model import comparison
 from oned.model.calls.draft import Draft
 from oned.model.calls.json_rows import JsonRows

@@ -4,8 +4,6 @@ A ``Future`` holds the result. Its evidence about a VM is a ``Difference`` with 
 record, or its termination. A ``Footprint`` summarizes what a VM uses.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Self, cast
 

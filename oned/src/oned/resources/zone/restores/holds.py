@@ -3,8 +3,6 @@
 An order from the backup may be harmful, because the hosts have changed since.
 """
 
-from __future__ import annotations
-
 from oned.model import comparison
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import BY_RESTORE, Lock

@@ -4,8 +4,6 @@ Hosts answer in any order, and again after a failover. So each verdict is made f
 that is stored for the VM, and replaces the former one.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 from itertools import islice
 
@@ -60,7 +58,7 @@ class Judge:
     def _cipher(self) -> AttributeCipher | None:
         return sources.find_cipher(self._call)
 
-    def add_later_data(self, later: Difference) -> None:
+    def add_lost_changes(self, later: Difference) -> None:
         """Merge a later database's evidence into a VM's case, and store the new verdict.
 
         Evidence about another VM with the same ID is ignored.

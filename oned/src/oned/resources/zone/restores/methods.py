@@ -4,8 +4,6 @@ A restored zone compares its database with each source: a host, or a shared or b
 These methods show the result, and end the wait for a source.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 

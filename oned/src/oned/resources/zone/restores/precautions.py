@@ -4,8 +4,6 @@ It holds back the backup's orders (stored actions for hosts), and opens the comp
 database with the hosts. A ``Future`` has what later copies of the database show.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from oned.model import activation, comparison
@@ -103,7 +101,7 @@ def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
         former_ids.remember(draft)
         held = _hold_orders(draft)
         _open_comparison(draft, future)
-        _take_later_data(draft, future, findings)
+        _take_lost_changes(draft, future, findings)
         findings.held = sorted({row.oid for row in held if holds.is_held(draft, row)})
         for table in (Vm.KIND.table, Image.KIND.table):
             known = max(last_ids.get(table, -1), counters.last_oid(reader, table))
@@ -156,7 +154,7 @@ def _open_comparison(draft: Draft, future: Future) -> None:
             comparison.set_standing(draft, oid, Standing.UNSEEN)
 
 
-def _take_later_data(draft: Draft, future: Future, findings: Findings) -> None:
+def _take_lost_changes(draft: Draft, future: Future, findings: Findings) -> None:
     """Store the differences that later copies show, and add all stored ones to ``findings``.
 
     Storing a difference locks its VM unless that has ended, and reserves its addresses, ports and
@@ -167,7 +165,7 @@ def _take_later_data(draft: Draft, future: Future, findings: Findings) -> None:
     stored = set(differences.ids(call.reader))
     oids = future.evidence.keys() - (future.ended - _live(call.reader) - stored)
     for oid in sorted(oids):
-        judge.add_later_data(future.evidence[oid])
+        judge.add_lost_changes(future.evidence[oid])
     images: set[int] = set()
     for oid in sorted(oids | stored):
         if difference := differences.ROWS.drafted(draft, oid):

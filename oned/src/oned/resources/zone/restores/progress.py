@@ -4,8 +4,6 @@ It surveys each source, a host or shared datastore. To *judge* a VM is to store 
 differs from the database. Any leader may repeat each step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from oned.model import comparison

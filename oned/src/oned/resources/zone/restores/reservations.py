@@ -3,8 +3,6 @@
 The restored database may list them as free, although a guest uses them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress

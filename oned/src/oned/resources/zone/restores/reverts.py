@@ -10,8 +10,6 @@ A host's mark is read only once after each cold start, so it cannot disturb a ru
 A database that was only moved is checked in the same way. For it, a live original is evidence too.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import NamedTuple, Self

@@ -5,8 +5,6 @@ has moved to such a host would seem to have ended. A roster is sealed like a VM'
 can neither read nor forge one.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import NamedTuple
 

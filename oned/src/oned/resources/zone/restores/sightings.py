@@ -1,7 +1,5 @@
 """Groups by VM the directories and guests that a host or datastore reports to a restored zone."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ The zone surveys each source for VMs. A source is stored as awaited until it has
 as *compared*. An *unregistered* one is missing from the restored database.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

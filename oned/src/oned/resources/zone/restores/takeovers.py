@@ -4,8 +4,6 @@ The host says so when it refuses this zone's leader. One host may be wrong, so i
 stored until it is confirmed. An inactive zone sends no orders to its hosts.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 

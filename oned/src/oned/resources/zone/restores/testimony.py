@@ -4,8 +4,6 @@ The answer, a ``Testimony``, has two facts: whether a leader is connected now, w
 evaluates, and what the last one has left on the host, which ``reverts`` evaluates.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import NamedTuple, Self
 

@@ -4,8 +4,6 @@ A *case* is the evidence about one VM: its sightings, and its newest record. A c
 means that the VM agrees.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from copy import copy
 

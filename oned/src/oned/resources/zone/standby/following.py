@@ -8,8 +8,6 @@ Each change also stores the position, and is valid only for the position that it
 is applied exactly once, whichever of the standby's leaders proposes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace as with_fields
 from typing import NamedTuple
@@ -17,7 +15,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from oned.constants import LEVEL
+from oned.base.constants import LEVEL
 from oned.fitness.clocks import is_future
 from oned.model import activation, standby, takeover
 from oned.model.access.callers import ONEADMIN

@@ -4,14 +4,12 @@ Unless a promotion is planned, it takes the precautions of a restore, because th
 lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from enum import StrEnum
 
 from msgspec.structs import replace
 
-from oned.advice import Advice, here
+from oned.base.advice import Advice, here
 from oned.model import activation, standby
 from oned.model.access.permissions import Right
 from oned.model.accounts import protection

@@ -1,7 +1,5 @@
 """Checks whether the changes of a live primary zone still reach its standby."""
 
-from __future__ import annotations
-
 from oned.model import standby
 from oned.model.calls.call import Call
 from oned.resources.zone.restores.original import Findings

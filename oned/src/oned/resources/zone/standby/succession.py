@@ -6,8 +6,6 @@ promotion writes them back, so that the shared rows match the federation's log. 
 ENDPOINT is then *announced* as an ordinary shared write, which waits until one is possible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from oned.model import standby

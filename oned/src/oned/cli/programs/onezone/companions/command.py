@@ -4,15 +4,13 @@ These two programs are OpenNebula's web interface and its service orchestrator. 
 facts from which their settings are computed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from oned import textfiles
+from oned.base import textfiles
 from oned.cli.programs.onezone import serversync
 from oned.cli.programs.onezone.companions import yaml_text
 from oned.cli.programs.onezone.companions.programs import (

@@ -4,8 +4,6 @@ FireEdge is OpenNebula's web interface, and OneFlow its service orchestrator. Bo
 as the user serveradmin.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,13 +1,11 @@
 """Changes top-level settings of a YAML file, and keeps its comments and other settings."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 
 import yaml
 
-from oned.errors import ConfigError
+from oned.base.errors import ConfigError
 
 
 def load(text: str, name: str) -> dict[str, object]:
@@ -24,7 +22,7 @@ def load(text: str, name: str) -> dict[str, object]:
         # Its own text quotes the line, which may hold a secret.
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         raise ConfigError(f"{name}, line {line}: not valid YAML: {error.problem}") from None
-    except (yaml.YAMLError, ValueError, RecursionError):
+    except yaml.YAMLError, ValueError, RecursionError:
         raise ConfigError(f"{name} is not valid YAML") from None
     if settings is not None and not isinstance(settings, dict):
         raise ConfigError(f"{name} must consist of settings, as in 'name: value'")

@@ -4,8 +4,6 @@ A VM's other files are in a directory on its host. Begin with ``CephBackend`` be
 reads the datastore's attributes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, MutableMapping
 from pathlib import PurePosixPath
 from typing import Any, cast

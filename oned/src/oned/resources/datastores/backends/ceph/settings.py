@@ -1,7 +1,5 @@
 """The attributes of a Ceph datastore, and the connection that hosts get from them."""
 
-from __future__ import annotations
-
 import re
 import uuid
 from collections.abc import Mapping

@@ -4,8 +4,6 @@
 has no image.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, MutableMapping
 from dataclasses import replace

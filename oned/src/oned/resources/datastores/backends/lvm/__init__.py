@@ -6,8 +6,6 @@ into the system datastore's group. A VM's other files are in a directory on its 
 ``_Volumes``; ``survey`` checks the volumes of an import.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, MutableMapping
 from dataclasses import replace

@@ -3,8 +3,6 @@
 This runs before an imported zone is activated. A *remark* is a finding for the administrator.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

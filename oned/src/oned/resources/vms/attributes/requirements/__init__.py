@@ -4,8 +4,6 @@ A *requirement* is a boolean expression over the attributes of a host, datastore
 with ``expressions``, which parses and evaluates them. ``patterns`` matches their wildcards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from oned.model.calls.failures import internal_error

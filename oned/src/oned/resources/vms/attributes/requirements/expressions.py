@@ -7,20 +7,17 @@ A predicate takes an object's attributes and a budget, which counts the steps of
 raises ``TooExpensive`` when they exceed a limit.
 """
 
-from __future__ import annotations
-
 import operator
 import re
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from itertools import pairwise
-from typing import TypeAlias
 
 from oned.resources.vms.attributes.requirements.patterns import Budget, Pattern
 from oned.template import hints
 
-Attributes: TypeAlias = Mapping[str, Sequence[str]]
-Requirement: TypeAlias = Callable[[Attributes, Budget], bool]
+type Attributes = Mapping[str, Sequence[str]]
+type Requirement = Callable[[Attributes, Budget], bool]
 
 LENGTH_MAX = 4096
 TOKENS_MAX = 256

@@ -4,8 +4,6 @@ Users write these patterns. Python's ``fnmatch`` compiles and caches a regular e
 which takes seconds for a few hundred wide character classes.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 _NAMED_CLASSES = {

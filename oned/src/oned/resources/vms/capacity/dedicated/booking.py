@@ -5,8 +5,6 @@ host. A running guest and a checkpoint both carry their domain XML to the next h
 keeps its memory, it needs the same nodes and CPUs there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from oned.model.calls.call import Call

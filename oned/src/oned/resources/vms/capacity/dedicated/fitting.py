@@ -3,8 +3,6 @@
 A selector describes the PCI devices that a VM accepts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from oned.agent.protocol.inventory import Device, Node

@@ -3,8 +3,6 @@
 Their MEMORY is in MB in a template, and in KB in a VM.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 A selector holds the vendor, device and class IDs and the address that a vector asks for.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

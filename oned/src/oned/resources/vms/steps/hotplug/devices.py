@@ -4,10 +4,8 @@ No host is contacted here. A device's spellings record how the client wrote valu
 in canonical form.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -33,7 +31,7 @@ from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import disks, volumes
 from oned.template import Template, Vector
 
-Name: TypeAlias = Literal["DISK", "NIC", "NIC_ALIAS", "PCI"]
+type Name = Literal["DISK", "NIC", "NIC_ALIAS", "PCI"]
 
 
 def find(vm: Vm, name: Name, number: int) -> Vector | None:

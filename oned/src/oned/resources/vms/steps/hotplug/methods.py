@@ -1,7 +1,5 @@
 """Rights, input and errors of the methods that attach and detach devices."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

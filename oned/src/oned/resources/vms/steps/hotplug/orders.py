@@ -1,8 +1,6 @@
 """Builds the work, the request to a host's agent, for hotplug steps, and reads the results."""
 
-from __future__ import annotations
-
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from oned.agent.protocol import Result
 from oned.agent.protocol.devices import ChangeContext, Hotplug
@@ -20,7 +18,7 @@ from oned.resources.vms.storage import disks, volumes
 UNPLUG_SECONDS = Timeout.UNPLUG
 """How long a guest may take to release a device."""
 
-_Action: TypeAlias = Literal["plug", "unplug", "find"]
+type _Action = Literal["plug", "unplug", "find"]
 
 
 def volume(

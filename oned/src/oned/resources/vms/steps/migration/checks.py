@@ -1,7 +1,5 @@
 """Refuses migrations that cannot succeed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 

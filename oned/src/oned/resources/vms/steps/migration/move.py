@@ -5,8 +5,6 @@ Of a migrating VM's two placements, the *spare* is whichever is not its home.
 The *migration route* is the row that names a migration's two hosts for the scheduler.
 """
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.migration import Adopt, Arrival, Vacate
 from oned.model.calls.call import Call

@@ -4,8 +4,6 @@ A ``Role`` names one of the VM's placements, or reservations on hosts: its curre
 or the source that it has left. ``migration`` is the migration's unique name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine

@@ -1,7 +1,5 @@
 """Lets the scheduler find marked and migrating VMs without reading all of them."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from oned.model.tables.levels import Level

@@ -1,7 +1,5 @@
 """The base of the operations on one disk's data."""
 
-from __future__ import annotations
-
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.disks import ChangeDisk, Verb
 from oned.resources.images.snapshot_tree import Tree

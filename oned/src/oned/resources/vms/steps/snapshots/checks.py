@@ -1,7 +1,5 @@
 """Validates changes of disks and snapshots, before any request is sent to a host."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.model.access.permissions import Right

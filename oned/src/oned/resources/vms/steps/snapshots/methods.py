@@ -1,7 +1,5 @@
 """Declares and starts the methods on disks and snapshots."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from oned.model.access.permissions import Right

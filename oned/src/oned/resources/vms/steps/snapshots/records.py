@@ -4,8 +4,6 @@ A persistent image's row gets each change of its disk immediately, so that its o
 enforced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from oned.agent.protocol import SNAPSHOTS_SUFFIX, Work

@@ -5,9 +5,9 @@ The leader sets them once, from TIMEOUTS in oned.conf.
 
 from __future__ import annotations
 
-from oned.agent.protocol.wire import Patience
+from oned.agent.protocol.wire import TimeoutFactors
 
-FACTORS = Patience(libvirt=1.0, mounts=1.0)
+FACTORS = TimeoutFactors(libvirt=1.0, mounts=1.0)
 
 
 def longest() -> float:

@@ -1,7 +1,5 @@
 """Keeps the server's files private to its user, because they contain password hashes."""
 
-from __future__ import annotations
-
 import os
 import stat
 from contextlib import ExitStack, suppress

@@ -4,8 +4,6 @@ A *fitness view* is one server's ``Overview`` of all members. A ``Concern`` is o
 list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 

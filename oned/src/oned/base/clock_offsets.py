@@ -3,8 +3,6 @@
 ``oned.fitness.clocks`` computes these values.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple
 

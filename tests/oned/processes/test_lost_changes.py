@@ -1,7 +1,5 @@
 """A restore finds later VMs in every replaced database, and in the archive of oned.conf."""
 
-from __future__ import annotations
-
 import shutil
 import xmlrpc.client
 
@@ -21,7 +19,7 @@ def call(machine: Machine, method: str, *arguments: object):
     return answer
 
 
-def test_each_way_to_restore_reads_the_later_data(tmp_path):
+def test_each_way_to_restore_reads_the_lost_changes(tmp_path):
     lost, empty = Machine(tmp_path / "lost"), Machine(tmp_path / "empty")
     backup = tmp_path / "zone.bck"
     with lost.serving():

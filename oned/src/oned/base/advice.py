@@ -4,8 +4,6 @@ A server declares its ``Installation`` when it starts. Pure code gets that as an
 at the edges asks ``here``.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass
 

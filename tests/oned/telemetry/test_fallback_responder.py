@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, closing
 
 import pytest
 
-from oned.telemetry import stand_in
+from oned.telemetry import fallback_responder
 from oned.telemetry.admin import AdminServer
 from oned.telemetry.metrics import Metrics
 
@@ -16,8 +16,8 @@ STATUS = {"name": "server-0", "term": 4, "database": "ok", "serving": True, "pro
 
 @asynccontextmanager
 async def serving(monkeypatch, *, disk_wait):
-    monkeypatch.setattr(stand_in, "BEAT_SECONDS", 0.01)
-    monkeypatch.setattr(stand_in, "BLOCKED_SECONDS", 0.03)
+    monkeypatch.setattr(fallback_responder, "BEAT_SECONDS", 0.01)
+    monkeypatch.setattr(fallback_responder, "BLOCKED_SECONDS", 0.03)
     admin = AdminServer("127.0.0.1", 0, lambda: STATUS, Metrics("server-0"), lambda: True)
     admin.disk_wait = lambda: disk_wait
     await admin.start()
@@ -43,7 +43,7 @@ async def test_a_server_that_its_disk_blocks_says_so(monkeypatch):
         assert (status["database"], status["serving"]) == ("stuck", False)
         assert [problem["name"] for problem in status["problems"]] == ["database"]
         assert get(port, "/livez") == (200, {"live": True})
-        assert get(port, "/readyz") == (503, {"ready": False, "reason": stand_in.REASON})
+        assert get(port, "/readyz") == (503, {"ready": False, "reason": fallback_responder.REASON})
         assert get(port, "/leader")[0] == get(port, "/metrics")[0] == 503
 
 

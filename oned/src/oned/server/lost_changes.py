@@ -4,16 +4,14 @@ Such *later copies* are archives, and databases that a restore has replaced. The
 after that point, such as new VMs, which is collected in a ``Future``.
 """
 
-from __future__ import annotations
-
 import glob
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from oned.base.errors import OnedError
 from oned.config import Config
-from oned.errors import OnedError
 from oned.model.tables import zone_history
 from oned.resources.zone.restores.future import Future
 from oned.storage import backup

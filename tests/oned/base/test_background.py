@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
-from oned import background
-from oned.background import Retry, Supervisor
+from oned.base import background
+from oned.base.background import Retry, Supervisor
 
 
 @pytest.fixture
@@ -113,7 +113,7 @@ async def test_stop_waits_for_every_clean_up_and_interrupts_none():
 
 def test_only_the_supervisors_create_tasks():
     """A ``TaskGroup`` is allowed too: it ends with its block, which gets its errors."""
-    root = Path(__file__).parents[2]
+    root = Path(__file__).parents[3]
     creation = re.compile(r"(\w*)\.?\b(?:create_task|ensure_future|asyncio\.Task(?=\())\b")
     creators = set()
     for path in (*root.glob("oned/src/**/*.py"), *root.glob("operator/src/**/*.py")):
@@ -124,7 +124,7 @@ def test_only_the_supervisors_create_tasks():
                 creators.add(path.relative_to(root).as_posix().partition("/src/")[2])
     # The agent runs on hosts, where it cannot import the supervisor.
     assert {name for name in creators if not name.startswith("oned/agent/")} == {
-        "oned/background.py",
+        "oned/base/background.py",
         "onezone_operator/background.py",
         "oned/api/simple_http.py",  # the task of a request, on the hottest path
     }

@@ -20,20 +20,16 @@ Failures are counted by the task's ``name``, and logged with its ``fields``. Sta
 ``key`` cancels the supervisor's previous task with that key.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Hashable
 from functools import partial
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 from weakref import WeakKeyDictionary
 
 import structlog
 
 from oned.agent.backoff import Backoff
-
-_T = TypeVar("_T")
 
 RETRY_SECONDS = (0.2, 10.0)
 """The first and the longest pause before a failed task is restarted. It doubles each time."""
@@ -144,9 +140,9 @@ class Supervisor:
 
         _ = self._start(name, work, None, fail)
 
-    def awaited(
-        self, name: str, work: Coroutine[Any, Any, _T], *, key: Hashable = None
-    ) -> asyncio.Task[_T]:
+    def awaited[T](
+        self, name: str, work: Coroutine[Any, Any, T], *, key: Hashable = None
+    ) -> asyncio.Task[T]:
         """Start a task whose result the caller collects. Its error is not logged here."""
         return self._start(name, work, key, None)
 
@@ -194,13 +190,13 @@ class Supervisor:
         """Cancel all tasks, and wait until they have ended."""
         await self.stop()
 
-    def _start(
+    def _start[T](
         self,
         name: str,
-        work: Coroutine[Any, Any, _T],
+        work: Coroutine[Any, Any, T],
         key: Hashable,
         on_error: Callable[[Exception], None] | None,
-    ) -> asyncio.Task[_T]:
+    ) -> asyncio.Task[T]:
         """Create and return a task, and hold a reference to it until it ends.
 
         The previous task with the same ``key`` is cancelled. If the new task raises an exception,
@@ -277,7 +273,7 @@ def failing() -> list[str]:
     )
 
 
-async def first(*works: Coroutine[Any, Any, _T]) -> _T:
+async def first[T](*works: Coroutine[Any, Any, T]) -> T:
     """Run coroutines until one ends, stop the others, and return its result or raise its error."""
     async with Supervisor() as supervisor:
         tasks = [supervisor.awaited("one of several", work) for work in works]

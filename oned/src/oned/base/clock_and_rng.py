@@ -4,8 +4,6 @@ The zone's time differs from the servers' system clocks after these have jumped:
 ``oned.fitness.clocks``.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import time
@@ -13,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from uuid import UUID
 
-from oned.clock_offsets import NO_OFFSETS, ClockOffsets
+from oned.base.clock_offsets import NO_OFFSETS, ClockOffsets
 
 
 def _token(size: int) -> str:

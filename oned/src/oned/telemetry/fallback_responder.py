@@ -5,8 +5,6 @@ waiting connections, and answers from the last status. A loop that hangs for ano
 such help, so that a liveness probe or systemd's watchdog still restarts the server.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket
@@ -17,8 +15,8 @@ from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
 
-from oned.background import until_tick
-from oned.errors import StorageError
+from oned.base.background import until_tick
+from oned.base.errors import StorageError
 from oned.fitness.impairments import DATABASE
 from oned.fitness.problems import concern_of
 from oned.telemetry import systemd
@@ -59,7 +57,7 @@ def build_answer(path: str, last: Mapping[str, Any]) -> tuple[bool, Mapping[str,
     return False, {"error": REASON}
 
 
-class StandIn:
+class FallbackResponder:
     """The thread that answers for a blocked loop. Start and stop it on that loop.
 
     Args:

@@ -5,8 +5,6 @@ not been told of the move yet, or one is a copy: a clone that was given a new ad
 machine that has come back. Neither certificate nor history distinguishes a copy from its original.
 """
 
-from __future__ import annotations
-
 from oned.raft.types import Configuration
 
 Addresses = tuple[tuple[str, str, str], ...]

@@ -1,0 +1,9 @@
+"""Small helpers that the whole server shares, and that know nothing of clouds or of Raft.
+
+- ``errors`` has the exception tree, and ``constants`` the numbers that the protocol fixes
+- ``background`` supervises every background task
+- ``clock_and_rng`` has the clocks and random numbers, and ``clock_offsets`` how clocks differ
+- ``textfiles`` decodes the files that people write, and ``printable`` escapes text for terminals
+- ``private`` keeps files private to the server's user
+- ``advice`` chooses the wording that fits a pod, a package or a local zone
+"""
