@@ -1,11 +1,11 @@
 # Two images from one file:   docker build --target oned .      docker build --target operator .
 #
-# BASE_IMAGE is any Debian-like image with Python 3.11 to 3.14 as python3, and its venv module.
+# BASE_IMAGE is any Debian-like image with Python 3.15 as python3, and its venv module.
 # What is installed is pinned by hash. It comes from the package index, or, where a build container cannot
 # reach one (no registry, a proxy with its own CA), from the wheels that `make image` has put into build/wheels:
 # then the index is not asked at all. A plain `docker build` with no such folder works too.
 # The same goes for Debian's package of noVNC, in build/debs.
-ARG BASE_IMAGE=python:3.14-slim
+ARG BASE_IMAGE=python:3.15-slim
 
 # A pod's root filesystem is read-only, so Python would compile a module without bytecode at every start.
 # The default base has none for the standard library. All bytecode here is checked against a hash of its source, not a

@@ -49,7 +49,7 @@ test: deps ## run ruff, unit tests, the simulator and three real servers, in fiv
 	$(RUN) tools.test $(or $(PARTS),quick)
 lint: deps ## check format, lint, types, import contracts, searches of XML, new JavaScript, generated files and the manual's links
 	$(RUN) tools.lint
-test-system: deps ## test real processes and hosts, the chart and kind; needs root and Go (PARTS=processes)
+test-system: deps ## test real processes and hosts, the chart and kind; needs root, Go, Node.js and micromamba (PARTS=processes)
 	$(RUN) tools.test $(or $(PARTS),system)
 test-all: deps ## run the other parts that have not passed with their present inputs (PARTS="guests sweep")
 	$(RUN) tools.test $(or $(PARTS),due)

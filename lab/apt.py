@@ -30,7 +30,6 @@ PACKAGE_OF = {
     "mmdebstrap": "mmdebstrap",
     "mvn": "maven",
     "/usr/share/novnc/core/rfb.js": "novnc",
-    "npm": "npm",
     "openssl": "openssl",
     "ping": "iputils-ping",
     "promtool": "prometheus",

@@ -57,14 +57,12 @@ class GoProgram:
         source: folder with `go.mod` and `go.sum`, and with `main.go` if the program is our own.
         package: its import path; None for a program that `kindlab` builds.
         flags: for `go build`.
-        toolchain: the Go release that compiles it, if it needs a newer one than the project does.
     """
 
     name: str
     source: Path
     package: str | None = "."
     flags: tuple[str, ...] = QUICK_BUILD
-    toolchain: str | None = None
 
     @property
     def path(self) -> Path:
@@ -91,7 +89,7 @@ class GoProgram:
         Raises:
             NotBuilt: Go is missing, or the modules cannot be downloaded.
         """
-        environment = _environment(self.toolchain)
+        environment = _environment()
         if self.package is None:  # kindlab checks by itself whether it is up to date.
             if subprocess.run([KINDLAB, self.name], env=environment, check=False).returncode:
                 raise NotBuilt(f"{self.name} was not compiled")
@@ -117,7 +115,7 @@ class GoProgram:
         with subprocess.Popen(
             command,
             cwd=self.source,
-            env=_environment(self.toolchain) | verbose,
+            env=_environment() | verbose,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -139,7 +137,7 @@ class GoProgram:
         done = subprocess.run(
             ["go", *words],
             cwd=self.source,
-            env=_environment(self.toolchain),
+            env=_environment(),
             capture_output=True,
             text=True,
             check=False,
@@ -165,9 +163,7 @@ NFPM = GoProgram(
 )
 """Optimised, since it compresses whole packages."""
 FLUX = tuple(
-    GoProgram(
-        name, ROOT / "tests" / "gitops" / "flux", f"github.com/fluxcd/{name}", toolchain="go1.27.3"
-    )
+    GoProgram(name, ROOT / "tests" / "gitops" / "flux", f"github.com/fluxcd/{name}")
     for name in ("source-controller", "kustomize-controller", "helm-controller")
 )
 """Flux's controllers, in one module so that what they share compiles once."""
@@ -192,12 +188,11 @@ def _alone(lock: Path) -> Iterator[None]:
         yield
 
 
-def _environment(toolchain: str | None) -> dict[str, str]:
+def _environment() -> dict[str, str]:
     search = f"{os.environ.get('PATH', '')}:/usr/local/go/bin"
     if shutil.which("go", path=search) is None:
         raise NotBuilt("there is no Go compiler")
-    chosen = {"GOTOOLCHAIN": toolchain} if toolchain else {}
-    return {**os.environ, "PATH": search, "CGO_ENABLED": "0", "GOGC": "400", **chosen}
+    return {**os.environ, "PATH": search, "CGO_ENABLED": "0", "GOGC": "400"}
 
 
 def main() -> None:

@@ -11,6 +11,8 @@ from typing import NoReturn
 
 ROOT = Path(__file__).resolve().parent.parent
 """The repository."""
+PYTHON_VERSION = (ROOT / ".python-version").read_text().strip()
+"""The Python that the project requires, and that its images and packages carry."""
 
 
 def say(text: str) -> None:

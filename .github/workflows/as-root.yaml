@@ -28,10 +28,10 @@ jobs:
         - /var/lib/docker
         - /lib/modules:/lib/modules:ro
     steps:
-      - name: Install Git, make and Python
+      - name: Install Git and make
         run: |
           apt-get update
-          apt-get install --yes --no-install-recommends bzip2 ca-certificates curl git make procps python3 python3-venv
+          apt-get install --yes --no-install-recommends bzip2 ca-certificates curl git make procps python3
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
         with:
@@ -39,11 +39,18 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: tools/javascript/package.json
+      - name: Install Python # The builds of actions/setup-python need a newer C library than Debian 12's.
+        run: |
+          micromamba create --yes --override-channels --channel conda-forge --prefix /opt/python "python=$(cat .python-version)"
+          ln -s "/opt/python/bin/python$(cat .python-version)" /usr/local/bin
       - run: make test-system PARTS="$PARTS"
         env:
           PARTS: ${{ inputs.parts }}

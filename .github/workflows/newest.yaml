@@ -25,5 +25,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.14"
-      - run: make test-newest PYTHON=python3.14 BOUNDS=${{matrix.bounds}}
+          python-version-file: .python-version
+      - run: make test-newest BOUNDS=${{matrix.bounds}}

@@ -40,12 +40,15 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: azure/setup-helm@v4
         with:
           version: v3.19.5
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache-dependency-path: packaging/nfpm/go.sum
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -80,6 +83,9 @@ jobs:
         with:
           name: arm64
           path: build/arm64
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: azure/setup-helm@v4
         with:
           version: v3.19.5

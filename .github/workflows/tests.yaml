@@ -11,12 +11,11 @@ permissions:
 
 jobs:
   quick:
-    name: make test (${{ matrix.architecture }}, Python ${{ matrix.python }})
+    name: make test (${{ matrix.architecture }})
     strategy:
       fail-fast: false
       matrix:
         architecture: [amd64, arm64]
-        python: ["3.11", "3.14"] # The oldest and the newest.
         include:
           - {architecture: amd64, runner: ubuntu-24.04}
           - {architecture: arm64, runner: ubuntu-24.04-arm}
@@ -29,8 +28,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
-      - run: make test PYTHON=python${{matrix.python}}
+          python-version-file: .python-version
+      - run: make test
 
   system:
     uses: ./.github/workflows/as-root.yaml

@@ -18,7 +18,7 @@ ROOTS = {
     "node": ("systemd", "systemd-sysv", "dbus", "conntrack", "iptables", "nftables", "iproute2", "ethtool", "util-linux", "mount",
                "kmod", "libseccomp2", "pigz", "e2fsprogs", "bash", "ca-certificates", "curl", "jq", "procps", "socat",
                "hostname", "containerd", "runc", "containernetworking-plugins"),
-    "python": ("python3", "python3-venv", "ca-certificates"),
+    "python": ("ca-certificates",),
 }
 PROGRAMS_IMAGE = "localhost/kube:lab"
 FIREWALL_IMAGE = "localhost/firewall:lab"
@@ -189,8 +189,13 @@ def furnish(root: Path, files: Path) -> None:
 
 
 def base(image: str) -> None:
-    """An image with Python, for `docker build --build-arg BASE_IMAGE=IMAGE`."""
+    """An image with the project's Python, for `docker build --build-arg BASE_IMAGE=IMAGE`."""
     root = rootfs("python")
+    # Debian's Python is too old. This one lies where the official image has its own, and likewise has no bytecode.
+    version = (SOURCE.parents[1] / ".python-version").read_text().strip()
+    shutil.rmtree(root / "usr/local")
+    run("micromamba", "create", "--yes", "--quiet", "--override-channels", "--channel=conda-forge", "--no-pyc", "--copy",
+        "--relocate-prefix=/usr/local", f"--prefix={root}/usr/local", f"python={version}.*=*_cp{version.replace('.', '')}")
     # The machine's own CA bundle: a package index may be reached through a proxy whose CA only the machine knows.
     shutil.copyfile("/etc/ssl/certs/ca-certificates.crt", root / "etc/ssl/certs/ca-certificates.crt")
     import_image(root, image, SEARCH, "ENV PIP_CERT=/etc/ssl/certs/ca-certificates.crt", "ENV SSL_CERT_FILE=/etc/ssl/certs/ca-certificates.crt")

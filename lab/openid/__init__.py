@@ -32,7 +32,7 @@ def install() -> None:
         _CACHE.mkdir(parents=True, exist_ok=True)
         for file in (_HERE / "package.json", _LOCK):
             shutil.copy(file, _CACHE)
-        options = ("--ignore-scripts", "--no-audit", "--no-fund")
+        options = ("--engine-strict", "--ignore-scripts", "--no-audit", "--no-fund")
         subprocess.run(["npm", "ci", *options], cwd=_CACHE, check=True)
 
 

@@ -2,5 +2,5 @@
 
 from lab import apt, openid
 
-apt.provide(["npm", "openssl"])
+apt.provide(["openssl"])
 openid.install()

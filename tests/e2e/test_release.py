@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -22,7 +23,7 @@ from lab.processes import free_ports
 from onezone_operator import naming
 from tests.docs import tutorials
 from tests.e2e import kube, onezones, timeouts
-from tools.artifacts import dist, images, plugin, wheels
+from tools.artifacts import dist, images, wheels
 from tools.envs import clusters
 
 pytestmark = [timeouts.limit(1800), pytest.mark.alone]
@@ -143,13 +144,8 @@ def test_the_release_is_complete(reader: Reader, tmp_path: Path) -> None:
     kube.run("tar", "-C", tmp_path, "-xzf", *folder.glob("kubectl-onezone-*"))
     program = tmp_path / "kubectl"
     program.symlink_to("kubectl-onezone/kubectl-onezone")
-    pythons = [
-        f"/usr/bin/python{it}" for it in plugin.PYTHONS if Path(f"/usr/bin/python{it}").exists()
-    ]
-    assert pythons
-    for python in pythons:
-        version = kube.run(python, "-IS", program, "--version")
-        assert release.source.version.removesuffix("-dev") in version
+    version = kube.run(sys.executable, "-IS", program, "--version")
+    assert release.source.version.removesuffix("-dev") in version
 
 
 def calls(zone: onezones.Zone) -> Counter[str]:

@@ -144,7 +144,7 @@ def test_the_files_suit_debian_11_and_need_no_compiling(built: Path, tmp_path: P
     subprocess.run(["dpkg-deb", "--extract", built / "1.deb", tmp_path], check=True)
     files = [it for it in tmp_path.rglob("*") if it.is_file() and not it.is_symlink()]
     binaries = [it for it in files if it.read_bytes().startswith(b"\x7fELF")]
-    assert {"python3.14", "libssl.so.3", "libsqlite3.so.0"} < {it.name for it in binaries}
+    assert {"python3.15", "libssl.so.3", "libsqlite3.so.0"} < {it.name for it in binaries}
     headers = subprocess.check_output(["objdump", "--private-headers", *binaries], text=True)
     # Debian 11 has glibc 2.31 and GCC 10. RHEL 9 has glibc 2.34 and GCC 11.
     limits = {"GLIBC": (2, 31), "GCC": (7, 0, 0), "GLIBCXX": (3, 4, 28), "CXXABI": (1, 3, 12)}

@@ -10,7 +10,6 @@ PREPARATIONS = {
     "Prometheus": "-m lab.apt promtool",
     "browser": "-m lab.apt chromium /usr/share/novnc/core/rfb.js",
     "QR reader": "-m lab.apt zbarimg",
-    "npm": "-m lab.apt npm",
     "Biome and tsc": "-m tools.javascript --install",
     "Zensical": "-m tools.site --install",
     "OpenID provider": "-m lab.openid",

@@ -25,7 +25,7 @@ LINT = Part(
     "ruff, mypy, import contracts, generated files, `make site`; Biome and tsc, from npm, on "
     "JavaScript that `tools/javascript/unchecked.txt` does not list",
     command="-m tools.lint",
-    needs=("npm", "Biome and tsc", "Zensical"),
+    needs=("Biome and tsc", "Zensical"),
     background=True,
     inputs=("repository", "manual"),
 )
@@ -110,7 +110,6 @@ SYSTEM = (
             "host lab",
             "ShellCheck",
             "actionlint",
-            "npm",
             "Zensical",
         ),
         workers_per_cpu=1,
@@ -124,7 +123,7 @@ SYSTEM = (
             "tests/docs/test_search.py",
             "tests/tools/test_javascript.py",
         ),
-        needs=("browser", "npm", "Biome and tsc", "Zensical"),
+        needs=("browser", "Biome and tsc", "Zensical"),
         workers_per_cpu=0,
     ),
     Part(

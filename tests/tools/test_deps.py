@@ -37,7 +37,7 @@ def test_only_another_python_that_is_named_replaces_the_environment(checkout: Pa
 
 
 def test_a_python_that_is_too_old_is_refused(monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr(deps, "PYTHON_FLOOR", "4.0")
+    monkeypatch.setattr(deps.commands, "PYTHON_VERSION", "4.0")
     monkeypatch.setattr(sys, "argv", ["deps"])
     with pytest.raises(SystemExit, match=r"Python 4\.0 is needed, and this is 3\."):
         deps.main()

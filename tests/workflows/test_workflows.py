@@ -11,7 +11,7 @@ import yaml
 
 from lab.goprograms import ACTIONLINT
 from tests.parts import GROUPS, PARTS, QUICK
-from tools.artifacts import images, plugin
+from tools.artifacts import images
 from tools.commands import ROOT
 from tools.releases import public_names
 from tools.test_matrix import JOB_MINUTES_MAX, time_limit
@@ -69,11 +69,7 @@ def test_a_time_limit_follows_the_last_run(result: Result, minutes: int):
     assert time_limit(result) == minutes
 
 
-def test_the_oldest_and_the_newest_python_are_tested_and_the_images_have_the_newest():
-    oldest, *_, newest = plugin.PYTHONS
-    jobs = yaml.safe_load((ROOT / ".github/workflows/tests.yaml").read_text())["jobs"]
-    assert jobs["quick"]["strategy"]["matrix"]["python"] == [oldest, newest]
-    assert f"python:{newest}-slim" == images.DEFAULT_BASE_IMAGE
+def test_the_images_have_the_projects_python():
     assert f"ARG BASE_IMAGE={images.DEFAULT_BASE_IMAGE}\n" in (ROOT / "Dockerfile").read_text()
 
 

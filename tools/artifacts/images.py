@@ -14,8 +14,8 @@ from pathlib import Path
 from tools import commands
 from tools.artifacts import wheels
 
-DEFAULT_BASE_IMAGE = "python:3.14-slim"
-LAB_BASE_IMAGE = "localhost/python:base"
+DEFAULT_BASE_IMAGE = f"python:{commands.PYTHON_VERSION}-slim"
+LAB_BASE_IMAGE = f"localhost/python:{commands.PYTHON_VERSION}"
 REPOSITORY = "localhost/onezone"
 """Under localhost/, so that no engine or node tries to pull these images."""
 TARGETS = ("oned", "operator")
@@ -48,11 +48,11 @@ def base_image() -> str:
         return DEFAULT_BASE_IMAGE
     if commands.answers("docker", "image", "inspect", LAB_BASE_IMAGE):
         return LAB_BASE_IMAGE
-    if not shutil.which("mmdebstrap"):
+    if not (shutil.which("mmdebstrap") and shutil.which("micromamba")):
         commands.fail(
-            f"no registry has {DEFAULT_BASE_IMAGE} for us, and mmdebstrap, which makes a base "
-            "image, is missing",
-            next_command="BASE_IMAGE=<a Debian image with python3 and python3-venv> make image",
+            f"no registry has {DEFAULT_BASE_IMAGE} for us, and making a base image needs "
+            "mmdebstrap and micromamba",
+            next_command=f"BASE_IMAGE=<Debian with Python {commands.PYTHON_VERSION}> make image",
         )
     commands.say(f"no registry answers: making the base image {LAB_BASE_IMAGE} from packages")
     commands.run(KINDLAB, "base", LAB_BASE_IMAGE)
@@ -84,7 +84,7 @@ def tag(target: str, base: str) -> str:
 
 
 def python_version(image: str) -> str:
-    """Return the version of an image's Python, such as 3.14."""
+    """Return the version of an image's Python, such as 3.15."""
     code = "import sys; print('%d.%d' % sys.version_info[:2])"
     return commands.output("docker", "run", "--rm", "--entrypoint", "python3", image, "-c", code)
 

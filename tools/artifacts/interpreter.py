@@ -16,8 +16,7 @@ from typing import Any
 from tools import commands
 from tools.artifacts import elf, wheels
 
-VERSION = "3.14"
-"""The same as in the images."""
+VERSION = commands.PYTHON_VERSION
 HOME = Path("/usr/lib/one/python")
 LIBRARY = Path("lib", f"python{VERSION}")
 LOCK = commands.ROOT / "packaging" / "python.json"

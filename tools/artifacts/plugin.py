@@ -8,21 +8,16 @@ from pathlib import Path
 from tools import commands
 from tools.artifacts import tarballs, wheels
 
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")
-"""One folder serves them all, because a compiled module has Python's version in its name."""
 LAUNCHER = commands.ROOT / "packaging" / "plugin-launcher"
 PROJECT = commands.ROOT / "operator"
 
 
 def fetch() -> list[Path]:
     """Download the dependencies, and return their wheels."""
-    found: dict[str, Path] = {}
-    # Of a file that several wheels have, the last one's stays: the oldest Python's suits them all.
-    for python in reversed(PYTHONS):
-        folder = wheels.CACHE / f"plugin-{python}"
-        wheels.collect(python, [commands.ROOT / "requirements" / "operator.txt"], folder)
-        found |= {path.name: path for path in sorted(folder.glob("*.whl"))}
-    return list(found.values())
+    folder = wheels.CACHE / "plugin-wheels"
+    lock = commands.ROOT / "requirements" / "operator.txt"
+    wheels.collect(commands.PYTHON_VERSION, [lock], folder)
+    return sorted(folder.glob("*.whl"))
 
 
 def build(own_wheel: Path, target: Path, time: int) -> None:
@@ -36,7 +31,7 @@ def build(own_wheel: Path, target: Path, time: int) -> None:
             if program.startswith("kubectl"):
                 module, _, function = place.partition(":")
                 text = LAUNCHER.read_text().format(
-                    module=module, function=function, pythons=PYTHONS
+                    module=module, function=function, python=commands.PYTHON_VERSION
                 )
                 (folder / program).write_text(text)
                 (folder / program).chmod(0o755)

@@ -34,7 +34,7 @@ def collect(version: str, locks: Sequence[Path], folder: Path) -> None:
     This uses the local pip, which knows the mirror, proxy and CA of the package index.
 
     Args:
-        version: Python's version, such as 3.14.
+        version: Python's version, such as 3.15.
         locks: requirements files with hashes.
         folder: emptied before the download.
     """

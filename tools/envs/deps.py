@@ -24,7 +24,6 @@ STAMP = VENV / ".installed"
 """Tells make that everything is installed."""
 RUNTIME_STAMP = VENV / ".runtime"
 """Holds the digest of what oned was installed from."""
-PYTHON_FLOOR = (commands.ROOT / ".python-version").read_text().strip()
 
 # Most modules are never imported; Python compiles the others when they are.
 INSTALL = ("--disable-pip-version-check", "install", "-q", "--no-compile")
@@ -34,7 +33,7 @@ EDITABLE = (PYTHON, "-m", "pip", *INSTALL, "--no-deps", "--no-build-isolation", 
 
 def is_new_enough(python: Path | str) -> bool:
     """Whether this interpreter runs, and has the version of .python-version or a later one."""
-    floor = tuple(map(int, PYTHON_FLOOR.split(".")))
+    floor = tuple(map(int, commands.PYTHON_VERSION.split(".")))
     return commands.answers(python, "-c", f"import sys; sys.exit(sys.version_info < {floor})")
 
 
@@ -94,8 +93,8 @@ def main() -> None:
         return
     if not is_new_enough(sys.executable):
         commands.fail(
-            f"Python {PYTHON_FLOOR} is needed, and this is {platform.python_version()}",
-            next_command=f"give make PYTHON=…/python{PYTHON_FLOOR}",
+            f"Python {commands.PYTHON_VERSION} is needed, and this is {platform.python_version()}",
+            next_command=f"give make PYTHON=…/python{commands.PYTHON_VERSION}",
         )
     install = install_runtime if given.runtime else install_everything
     try:

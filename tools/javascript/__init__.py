@@ -40,7 +40,13 @@ def install() -> None:
             commands.require("npm")
             for file in (_HERE / "package.json", _LOCK):
                 shutil.copy(file, _CACHE)
-            options = ("--ignore-scripts", "--include=dev", "--no-audit", "--no-fund")
+            options = (
+                "--engine-strict",
+                "--ignore-scripts",
+                "--include=dev",
+                "--no-audit",
+                "--no-fund",
+            )
             commands.run("npm", "ci", "--prefix", _CACHE, *options)
             _INSTALLED.touch()
 
