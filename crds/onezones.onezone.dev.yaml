@@ -316,10 +316,9 @@ spec:
                     description: Size of the volume. A larger size expands the volumes of running servers,
                       one at a time; a smaller one is refused.
                     maxLength: 32
+                    minimum: 0
+                    pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                     x-kubernetes-int-or-string: true
-                    x-kubernetes-validations:
-                    - message: must be a quantity such as 500m, 1 or 10Gi
-                      rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                   storageClassName:
                     maxLength: 253
                     type: string
@@ -1726,30 +1725,27 @@ spec:
                         - type: integer
                         - type: string
                         maxLength: 32
+                        minimum: 0
+                        pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                         x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: must be a quantity such as 500m, 1 or 10Gi
-                          rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                         description: CPUs, such as 1 or 500m.
                       memory:
                         anyOf:
                         - type: integer
                         - type: string
                         maxLength: 32
+                        minimum: 0
+                        pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                         x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: must be a quantity such as 500m, 1 or 10Gi
-                          rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                         description: Memory, such as 256Mi or 1Gi.
                       ephemeral-storage:
                         anyOf:
                         - type: integer
                         - type: string
                         maxLength: 32
+                        minimum: 0
+                        pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                         x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: must be a quantity such as 500m, 1 or 10Gi
-                          rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                         description: Bytes of the node's disk.
                   limits:
                     description: 'Upper bounds. Absent: 1Gi of memory and no bound on CPU, whose throttling
@@ -1761,30 +1757,27 @@ spec:
                         - type: integer
                         - type: string
                         maxLength: 32
+                        minimum: 0
+                        pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                         x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: must be a quantity such as 500m, 1 or 10Gi
-                          rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                         description: CPUs, such as 1 or 500m.
                       memory:
                         anyOf:
                         - type: integer
                         - type: string
                         maxLength: 32
+                        minimum: 0
+                        pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                         x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: must be a quantity such as 500m, 1 or 10Gi
-                          rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                         description: Memory, such as 256Mi or 1Gi.
                       ephemeral-storage:
                         anyOf:
                         - type: integer
                         - type: string
                         maxLength: 32
+                        minimum: 0
+                        pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                         x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: must be a quantity such as 500m, 1 or 10Gi
-                          rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                         description: Bytes of the node's disk.
               jobs:
                 description: Settings of new Jobs.
@@ -1804,30 +1797,27 @@ spec:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: CPUs, such as 1 or 500m.
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Memory, such as 256Mi or 1Gi.
                           ephemeral-storage:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Bytes of the node's disk.
                       limits:
                         description: 'Upper bounds. Absent: 1Gi of memory and no bound on CPU, whose throttling
@@ -1839,30 +1829,27 @@ spec:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: CPUs, such as 1 or 500m.
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Memory, such as 256Mi or 1Gi.
                           ephemeral-storage:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Bytes of the node's disk.
               labels:
                 description: Labels of all the zone's objects, including pods. The chart's allowed.labels
@@ -2739,10 +2726,9 @@ spec:
                               - type: string
                               description: 'The pod is evicted if it stores more. Default: 64Mi.'
                               maxLength: 32
+                              minimum: 0
+                              pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                               x-kubernetes-int-or-string: true
-                              x-kubernetes-validations:
-                              - message: must be a quantity such as 500m, 1 or 10Gi
-                                rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                   hostAliases:
                     description: Additions to /etc/hosts, such as hypervisors that no DNS knows.
                     maxItems: 1024
@@ -2921,30 +2907,27 @@ spec:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: CPUs, such as 1 or 500m.
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Memory, such as 256Mi or 1Gi.
                           ephemeral-storage:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Bytes of the node's disk.
                       limits:
                         description: 'Upper bounds. Absent: 1Gi of memory and no bound on CPU, whose throttling
@@ -2956,30 +2939,27 @@ spec:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: CPUs, such as 1 or 500m.
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Memory, such as 256Mi or 1Gi.
                           ephemeral-storage:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Bytes of the node's disk.
                   replicas:
                     default: 2
@@ -3020,30 +3000,27 @@ spec:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: CPUs, such as 1 or 500m.
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Memory, such as 256Mi or 1Gi.
                           ephemeral-storage:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Bytes of the node's disk.
                       limits:
                         description: 'Upper bounds. Absent: 1Gi of memory and no bound on CPU, whose throttling
@@ -3055,30 +3032,27 @@ spec:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: CPUs, such as 1 or 500m.
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Memory, such as 256Mi or 1Gi.
                           ephemeral-storage:
                             anyOf:
                             - type: integer
                             - type: string
                             maxLength: 32
+                            minimum: 0
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                            - message: must be a quantity such as 500m, 1 or 10Gi
-                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                             description: Bytes of the node's disk.
               serverAdminSecretRef:
                 description: Secret whose key sunstone_auth holds serveradmin:<password>, for fireEdge

@@ -54,13 +54,19 @@
   model: false
 - title: a memory quantity that is none
   spec: {resources: {requests: {memory: lots}}}
-  message: must be a quantity such as 500m, 1 or 10Gi
+  message: in body should match '^[0-9]+
 - title: a negative quantity
   spec: {resources: {limits: {cpu: "-1"}}}
-  message: must be a quantity such as 500m, 1 or 10Gi
+  message: in body should match '^[0-9]+
+- title: a negative quantity that is a number
+  spec: {resources: {limits: {cpu: -1}}}
+  message: should be greater than or equal to 0
+- title: a quantity with an exponent
+  spec: {pods: {volumes: [{name: scratch, mountPath: /mnt/scratch, emptyDir: {sizeLimit: "1e3"}}]}}
+  message: in body should match '^[0-9]+
 - title: a volume size that is none
   spec: {storage: {size: ten gigabytes}}
-  message: must be a quantity such as 500m, 1 or 10Gi
+  message: in body should match '^[0-9]+
 - title: a volume policy that does not exist
   spec: {storage: {persistentVolumeClaimRetentionPolicy: {whenDeleted: Shred}}}
   message: 'supported values: "Retain", "Delete"'

@@ -50,12 +50,10 @@ Quantity = Annotated[
             "x-kubernetes-int-or-string": True,
             "anyOf": [{"type": "integer"}, {"type": "string"}],
             "maxLength": _LENGTH_MAX,
-            "x-kubernetes-validations": [
-                {
-                    "rule": f"string(self).matches('{PATTERN}')".replace("\\", "\\\\"),
-                    "message": "must be a quantity such as 500m, 1 or 10Gi",
-                }
-            ],
+            # Not a CEL rule: before 1.34, Kubernetes estimates the cost of string(self) without
+            # regard to maxLength, and refuses the CRD.
+            "pattern": PATTERN,
+            "minimum": 0,
         }
     ),
 ]
