@@ -35,6 +35,9 @@ TUNNEL_ERROR_HEADER = "X-One-Error"
 LEVEL = "ONED_LEVEL"
 """The row of ``system_attributes`` with the zone's level: see ``oned.model.tables.levels``."""
 
+FLOOR = 8
+"""The zone level that every zone has before it serves. No feature asks for it, or a lower one."""
+
 CREDENTIAL_MIGRATIONS = "credentials-"
 """The prefix of the names of the data migrations that protect stored credentials."""
 

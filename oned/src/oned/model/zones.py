@@ -44,6 +44,7 @@ def _read_servers(body: xml.Body) -> dict[int, dict[str, str]]:
 
 KIND = Kind(
     type=ObjectType.ZONE,
+    level=1,
     root="ZONE",
     elements=(
         *(ID, NAME, number("state"), TEMPLATE),

@@ -98,6 +98,7 @@ def _read_factor(body: xml.Body) -> Factor:
 
 KIND = Kind(
     type=ObjectType.USER,
+    level=1,
     root="USER",
     elements=(
         ID,

@@ -10,6 +10,7 @@ from functools import cache, cached_property
 from operator import attrgetter
 from typing import Any, ClassVar, Self
 
+from oned.base.constants import FLOOR
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
 from oned.model.pools import xml
@@ -71,7 +72,7 @@ class Kind:
     per_owner: bool = False
     last_id: int = -1
     last_counts: bool = False
-    level: int = 1
+    level: int = FLOOR
     has_sizes: bool = False
     found_by: str = ""
     is_read_mostly: bool = False

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from enum import IntEnum
 from functools import lru_cache
 
+from oned.base import constants
 from oned.base.constants import LEVEL
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader, Statement
@@ -38,6 +39,7 @@ class Level(IntEnum):
 
 
 FIRST = min(Level).value
+FLOOR = constants.FLOOR
 LATEST = max(Level).value
 
 HELD = attributes.Attribute("ONED_LEVEL_HELD", "yes")

@@ -9,6 +9,7 @@ between reads and writes are detected. Methods that return a ``Statement`` do no
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
+from oned.base.constants import FLOOR
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Row, Statement, Value
 from oned.model.tables.rows import Form
@@ -42,7 +43,7 @@ class Layout:
         *,
         key: int,
         lookups: Sequence[Names],
-        level: int,
+        level: int = FLOOR,
         shared: bool | None = None,
     ) -> None:
         """Describe a table, and register the forms that select, insert, update and delete its rows.
@@ -199,7 +200,7 @@ class Table[R: Row](Layout):
         name: str,
         row: type[R],
         *,
-        level: int,
+        level: int = FLOOR,
         shared: bool | None = None,
         key: int = 1,
         indexes: tuple[Names, ...] = (),
