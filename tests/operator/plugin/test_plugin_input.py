@@ -6,7 +6,7 @@ import yaml
 MANIFEST = "kind: OneZone\r\nmetadata: {name: zone}\r\nspec: {replicas: 5}\r\n"
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])
 async def test_files_from_windows_are_read(run, server, tmp_path, encoding):
     server.writable = {"Secret", "Pod"}
     (tmp_path / "file").write_bytes(MANIFEST.encode(encoding))
@@ -20,7 +20,7 @@ async def test_files_from_windows_are_read(run, server, tmp_path, encoding):
 async def test_bad_manifests(run, tmp_path):
     for content, cause in (
         (b"kind: caf\xe9", "not UTF-8"),
-        (MANIFEST.encode("utf-16-le"), "NUL bytes"),
+        (b"kind: \0", "NUL bytes"),
         (b"kind: OneZone\nmetadata: {name: 7}", "metadata.name must be a string"),
         (b"a: &a [*a]", "Circular"),
         (b"a: 2026-13-01", "month"),

@@ -6,6 +6,7 @@ The keys are derived from serveradmin's password. A ``ZoneAnswer`` has that pass
 import hashlib
 
 from onezone_operator import naming
+from onezone_operator.decoding import decode
 from onezone_operator.errors import BadConfig, FactsChanged, NotFound
 from onezone_operator.kube.apply import read_secret, replace_secret, secret_data
 from onezone_operator.kube.interface import KubeApi
@@ -127,7 +128,7 @@ async def _given_password(kube: KubeApi, zone: OneZone, answer: ZoneAnswer) -> s
         raise BadConfig(
             f"spec.serverAdminSecretRef: there is no Secret {reference.name} with {form}"
         )
-    password = raw.decode("utf-8-sig", errors="replace").strip().removeprefix(f"{USER}:")
+    password = decode(raw, "replace").strip().removeprefix(f"{USER}:")
     if hashlib.sha256(password.encode()).hexdigest() != answer.password_sha256:
         raise BadConfig(
             f"spec.serverAdminSecretRef: Secret {reference.name} does not have the zone's current"

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from onezone_operator import naming
+from onezone_operator.decoding import decode
 from onezone_operator.errors import BadConfig, FactsChanged
 from onezone_operator.kube.apply import read_secret, replace_secret, secret_data
 from onezone_operator.kube.interface import KubeApi
@@ -110,7 +111,7 @@ def _filled(setting: Setting, secrets: Mapping[str, Manifest | None]) -> Setting
         raise BadConfig(f"{setting.path}: Secret {name} has no key {key}")
     try:
         # A Secret that was created from a file usually ends with a newline.
-        text = raw.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
+        text = decode(raw).removesuffix("\n").removesuffix("\r")
         return replace(setting, value=check_text(setting.path, text))
     except UnicodeDecodeError:
         raise BadConfig(f"{setting.path}: key {key} of Secret {name} is not UTF-8") from None

@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
+from onezone_operator.decoding import decode
 from onezone_operator.errors import Invalid
 
 _SIGNING_PREFIX = "ONEZONE-SIGNING-KEY-"
@@ -66,7 +67,7 @@ def build_deposit(files: Mapping[str, bytes], sealing_key: bytes) -> bytes:
     """
     import pyrage  # noqa: PLC0415
 
-    match = _SEALING_LINES.fullmatch("\n".join(_lines(sealing_key.decode("utf-8-sig", "replace"))))
+    match = _SEALING_LINES.fullmatch("\n".join(_lines(decode(sealing_key, "replace"))))
     try:
         recipient = pyrage.x25519.Recipient.from_str(match[1] if match else "")
     except pyrage.RecipientError:

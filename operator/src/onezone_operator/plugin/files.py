@@ -1,6 +1,5 @@
 """Reads the text files that users pass to commands, and creates files that must not be lost."""
 
-import codecs
 import contextlib
 import os
 import tempfile
@@ -9,6 +8,8 @@ from pathlib import Path
 from typing import IO, BinaryIO
 
 import click
+
+from onezone_operator.decoding import decode
 
 SIZE_MAX = 2**20
 """Bytes; Kubernetes stores no larger Secret."""
@@ -20,7 +21,7 @@ def name_of(file: BinaryIO) -> str:
 
 
 def read_text(file: BinaryIO) -> str:
-    """Read a file as UTF-8, with or without a BOM, or as UTF-16 as PowerShell writes it.
+    """Read and decode a text file.
 
     Raises ``click.UsageError`` if it is larger than ``SIZE_MAX``, or is not text.
     """
@@ -28,9 +29,8 @@ def read_text(file: BinaryIO) -> str:
     data = file.read(SIZE_MAX + 1)
     if len(data) > SIZE_MAX:
         raise click.UsageError(f"{name} is larger than {SIZE_MAX} bytes")
-    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     try:
-        text = data.decode("utf-16" if is_wide else "utf-8-sig")
+        text = decode(data)
     except UnicodeDecodeError as error:
         raise click.UsageError(f"{name} is not UTF-8 text (at byte {error.start})") from None
     if "\0" in text:

@@ -6,6 +6,7 @@ anything, so a file is refused only on positive evidence. ``start`` is always a 
 
 from __future__ import annotations
 
+import json
 import re
 import struct
 import tarfile
@@ -54,8 +55,7 @@ def check_kind(start: bytes) -> None:
     for magic, kind, advice in _FILES:
         if re.match(magic, start):
             raise Failed(f"The image is {kind}, not a disk. {advice}")
-    encoding = "utf-16" if start.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
-    text = start.decode(encoding, errors="replace")
+    text = start.decode(json.detect_encoding(start), errors="replace")
     for pattern, kind in _TEXTS:
         if "\0" not in text and re.match(pattern, text):
             raise Failed(f"The image is {kind}, not a disk. {_CHECK}")

@@ -3,6 +3,7 @@
 import bz2
 import codecs
 import gzip
+import json
 import lzma
 import shutil
 import zlib
@@ -74,9 +75,13 @@ class _Text:
         self._progress = progress
         self._count = 0
         self._decoder = None
-        if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-            self._decoder = codecs.getincrementaldecoder("utf-16")()
-        self._head = self._recoded(head).removeprefix(codecs.BOM_UTF8)
+        # Bytes pass through as they are: a dump in UTF-8 may have values in any character set.
+        if not (encoding := json.detect_encoding(head)).startswith("utf-8"):
+            self._decoder = codecs.getincrementaldecoder(encoding)()
+        try:
+            self._head = self._recoded(head).removeprefix(codecs.BOM_UTF8)
+        except UnicodeError:
+            raise SourceError(_NO_DATABASE) from None
         if not head:
             raise SourceError("the file is empty")
         for magic, reason in _FOREIGN.items():
@@ -88,7 +93,7 @@ class _Text:
     def read(self, size: int) -> bytes:
         """Read up to ``size`` more bytes, report the progress, and return them.
 
-        UTF-16 is converted to UTF-8. The first result also includes the head, so it may be longer.
+        The result is UTF-8. The first one also includes the head, so it may be longer.
         """
         head = self._head
         self._head = b""
@@ -98,5 +103,5 @@ class _Text:
         return head + self._recoded(data)
 
     def _recoded(self, data: bytes) -> bytes:
-        """Convert the next chunk to UTF-8 if the file is UTF-16. An empty chunk marks the end."""
+        """Convert the next chunk to UTF-8, if it is not. An empty chunk marks the end."""
         return self._decoder.decode(data, final=not data).encode() if self._decoder else data
