@@ -60,26 +60,25 @@ class Owned(NamedTuple):
 def register(registry: Registry) -> None:
     """Register the API methods ``one.user.handover`` and ``one.user.move``."""
     rights = ("MANAGE USER", "MANAGE GROUP")
-    with registry.since(LEVEL):
-        registry.write(
-            "one.user.handover",
-            long_changes.method(_transfer),
-            *(integer("id"), integer("user_id"), integer("group_id")),
-            Parameter("in_parts", Type.BOOLEAN, default=False),
-            rights=rights[:1],
-            summary="Give all of a user's objects in this zone to another user or group, as chown"
-            " does; with in_parts, as many as one change holds (not in OpenNebula)",
-        )
-        registry.write(
-            "one.user.move",
-            long_changes.method(_move),
-            *(integer("id"), integer("group_id"), integer("user_id")),
-            at_master=True,
-            prepare=_refuse_in_slave,
-            rights=rights,
-            summary="Change a user's primary group. Their objects in the former one move too, or"
-            " stay in it and go to user_id unless that is -1 (not in OpenNebula)",
-        )
+    registry.write(
+        "one.user.handover",
+        long_changes.method(_transfer),
+        *(integer("id"), integer("user_id"), integer("group_id")),
+        Parameter("in_parts", Type.BOOLEAN, default=False),
+        rights=rights[:1],
+        summary="Give all of a user's objects in this zone to another user or group, as chown"
+        " does; with in_parts, as many as one change holds (not in OpenNebula)",
+    )
+    registry.write(
+        "one.user.move",
+        long_changes.method(_move),
+        *(integer("id"), integer("group_id"), integer("user_id")),
+        at_master=True,
+        prepare=_refuse_in_slave,
+        rights=rights,
+        summary="Change a user's primary group. Their objects in the former one move too, or"
+        " stay in it and go to user_id unless that is -1 (not in OpenNebula)",
+    )
 
 
 def owned(call: Call, uid: int) -> Steps[list[Owned]]:

@@ -104,14 +104,13 @@ def register(registry: Registry) -> None:
     )
     verbs.register(registry, RESOURCE)
     quotas.register(registry, RESOURCE, quota_state.GROUPS)
-    with registry.since(vlans.RULES.level):
-        registry.write(
-            "one.group.vlan",
-            _set_vlans,
-            *(integer("id"), template("template")),
-            rights=verbs.needed(Right.ADMIN, Group.KIND),
-            summary="Say which VLANs the members of a group may ask for",
-        )
+    registry.write(
+        "one.group.vlan",
+        _set_vlans,
+        *(integer("id"), template("template")),
+        rights=verbs.needed(Right.ADMIN, Group.KIND),
+        summary="Say which VLANs the members of a group may ask for",
+    )
 
 
 def _allocate(call: Call, name: str, is_complete: bool = False) -> int:

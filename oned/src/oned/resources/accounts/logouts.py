@@ -36,14 +36,13 @@ LOGOUTS = Table("user_logouts", Logouts, level=Level.OPERATIONS, shared=False)
 
 def register(registry: Registry) -> None:
     """Register the API method ``one.user.logout``."""
-    with registry.since(LOGOUTS.level):
-        registry.write(
-            "one.user.logout",
-            _logout,
-            string("login_id"),
-            when_disabled=True,
-            summary="End one of the caller's logins to the web console (not in OpenNebula)",
-        )
+    registry.write(
+        "one.user.logout",
+        _logout,
+        string("login_id"),
+        when_disabled=True,
+        summary="End one of the caller's logins to the web console (not in OpenNebula)",
+    )
 
 
 def has_ended(reader: Reader, uid: int, login_id: str) -> bool:

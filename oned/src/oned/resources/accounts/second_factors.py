@@ -85,37 +85,36 @@ ATTEMPTS = Table("user_codes", Attempts, level=Level.FITNESS, shared=False)
 
 def register(registry: Registry) -> None:
     """Register ``one.user.enrollfactor``, ``checkcode``, ``spendcode`` and ``resetfactor``."""
-    with registry.since(ATTEMPTS.level):
-        registry.write(
-            "one.user.enrollfactor",
-            _enroll,
-            *(string("secret", secret=True), string("recovery_digests", secret=True)),
-            at_master=True,
-            summary="Give the caller a second factor, for the console (not in OpenNebula)",
-        )
-        registry.write(
-            "one.user.checkcode",
-            _check,
-            string("code", secret=True),
-            when_disabled=True,
-            summary="Use a code up in this zone, for the console (not in OpenNebula)",
-        )
-        registry.write(
-            "one.user.spendcode",
-            _spend,
-            string("code", secret=True),
-            when_disabled=True,
-            at_master=True,
-            summary="Use a code up in all zones, for the console (not in OpenNebula)",
-        )
-        registry.write(
-            "one.user.resetfactor",
-            _reset,
-            integer("id"),
-            at_master=True,
-            rights=verbs.needed(Right.ADMIN, User.KIND),
-            summary="Remove a user's second factors, also Sunstone's (not in OpenNebula)",
-        )
+    registry.write(
+        "one.user.enrollfactor",
+        _enroll,
+        *(string("secret", secret=True), string("recovery_digests", secret=True)),
+        at_master=True,
+        summary="Give the caller a second factor, for the console (not in OpenNebula)",
+    )
+    registry.write(
+        "one.user.checkcode",
+        _check,
+        string("code", secret=True),
+        when_disabled=True,
+        summary="Use a code up in this zone, for the console (not in OpenNebula)",
+    )
+    registry.write(
+        "one.user.spendcode",
+        _spend,
+        string("code", secret=True),
+        when_disabled=True,
+        at_master=True,
+        summary="Use a code up in all zones, for the console (not in OpenNebula)",
+    )
+    registry.write(
+        "one.user.resetfactor",
+        _reset,
+        integer("id"),
+        at_master=True,
+        rights=verbs.needed(Right.ADMIN, User.KIND),
+        summary="Remove a user's second factors, also Sunstone's (not in OpenNebula)",
+    )
 
 
 def check_requirement(call: Call, group: Group, new: Template) -> None:

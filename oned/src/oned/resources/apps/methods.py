@@ -42,41 +42,40 @@ class _Local(msgspec.Struct):
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.marketapp.allocate",
-            _allocate,
-            *(template("template", secret=True), integer("market_id")),
-            at_master=True,
-            prepare=_prepare,
-            rights=("CREATE MARKETPLACEAPP", "USE MARKETPLACE"),
-            summary="Publish a VM template, or an image with USE on it; LOCKED during the copy",
-        )
-        registry.write(
-            "one.marketapp.delete",
-            _delete,
-            integer("id"),
-            at_master=True,
-            rights=_MANAGE,
-            summary="Delete an app and its file; with ADMIN, a second call stops waiting",
-        )
-        registry.write(
-            "one.marketapp.enable",
-            _enable,
-            *(integer("id"), boolean("enable")),
-            at_master=True,
-            rights=_MANAGE,
-            summary="Enable or disable an app for exports",
-        )
-        registry.write(
-            "one.marketapp.chown",
-            _chown,
-            *(integer("id"), integer("user_id"), integer("group_id")),
-            at_master=True,
-            rights=_MANAGE,
-            summary="Give an app of an http or s3 marketplace to another user or group",
-        )
-        verbs.register(registry, APPS)
+    registry.write(
+        "one.marketapp.allocate",
+        _allocate,
+        *(template("template", secret=True), integer("market_id")),
+        at_master=True,
+        prepare=_prepare,
+        rights=("CREATE MARKETPLACEAPP", "USE MARKETPLACE"),
+        summary="Publish a VM template, or an image with USE on it; LOCKED during the copy",
+    )
+    registry.write(
+        "one.marketapp.delete",
+        _delete,
+        integer("id"),
+        at_master=True,
+        rights=_MANAGE,
+        summary="Delete an app and its file; with ADMIN, a second call stops waiting",
+    )
+    registry.write(
+        "one.marketapp.enable",
+        _enable,
+        *(integer("id"), boolean("enable")),
+        at_master=True,
+        rights=_MANAGE,
+        summary="Enable or disable an app for exports",
+    )
+    registry.write(
+        "one.marketapp.chown",
+        _chown,
+        *(integer("id"), integer("user_id"), integer("group_id")),
+        at_master=True,
+        rights=_MANAGE,
+        summary="Give an app of an http or s3 marketplace to another user or group",
+    )
+    verbs.register(registry, APPS)
 
 
 def _allocate(

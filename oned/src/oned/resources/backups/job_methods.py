@@ -84,31 +84,30 @@ RESOURCE: Resource[BackupJob] = Resource(
 def register(registry: Registry) -> None:
     template_param = template("template")
     action = integer("sched_id")
-    with registry.since(KIND.level):
+    registry.write(
+        "one.backupjob.allocate",
+        _allocate,
+        template_param,
+        rights=verbs.needed(Right.CREATE, KIND),
+        summary="Create a backup job; also needs MANAGE on its VMs, and USE on its datastore",
+    )
+    for verb, handler, parameters, summary in (
+        ("backup", _acting(members.run), (), "Queue the backups of a job's VMs"),
+        ("cancel", _acting(members.cancel), (), "Cancel the backups that wait or run"),
+        ("retry", _acting(members.retry), (), "Queue the backups that have failed"),
+        ("priority", _prioritize, (integer("priority"),), "0 to 99; from 50 on it needs ADMIN"),
+        ("schedadd", _add_action, (template_param,), "Schedule a backup job"),
+        ("schedupdate", _update_action, (action, template_param), "Change a scheduled action"),
+        ("scheddelete", _delete_action, (action,), "Delete a scheduled action"),
+    ):
         registry.write(
-            "one.backupjob.allocate",
-            _allocate,
-            template_param,
-            rights=verbs.needed(Right.CREATE, KIND),
-            summary="Create a backup job; also needs MANAGE on its VMs, and USE on its datastore",
+            f"one.backupjob.{verb}",
+            handler,
+            *(integer("id"), *parameters),
+            rights=verbs.needed(Right.MANAGE, KIND),
+            summary=summary,
         )
-        for verb, handler, parameters, summary in (
-            ("backup", _acting(members.run), (), "Queue the backups of a job's VMs"),
-            ("cancel", _acting(members.cancel), (), "Cancel the backups that wait or run"),
-            ("retry", _acting(members.retry), (), "Queue the backups that have failed"),
-            ("priority", _prioritize, (integer("priority"),), "0 to 99; from 50 on it needs ADMIN"),
-            ("schedadd", _add_action, (template_param,), "Schedule a backup job"),
-            ("schedupdate", _update_action, (action, template_param), "Change a scheduled action"),
-            ("scheddelete", _delete_action, (action,), "Delete a scheduled action"),
-        ):
-            registry.write(
-                f"one.backupjob.{verb}",
-                handler,
-                *(integer("id"), *parameters),
-                rights=verbs.needed(Right.MANAGE, KIND),
-                summary=summary,
-            )
-        verbs.register(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:

@@ -36,29 +36,28 @@ _OPTIONS = Schema(
 
 def register(registry: Registry) -> None:
     rights = verbs.needed(Right.ADMIN, Vm.KIND)
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.backup",
-            _back_up,
-            *(integer("id"), Parameter("datastore_id", Type.INT, default=-1)),
-            Parameter("reset", Type.BOOLEAN, default=False),
-            rights=rights,
-            summary="Back up a VM; also needs USE DATASTORE. reset begins a new chain",
-        )
-        registry.write(
-            "one.vm.backupcancel",
-            _cancel,
-            integer("id"),
-            rights=rights,
-            summary="Cancel the backup of a virtual machine",
-        )
-        registry.write(
-            "one.image.restore",
-            _restore,
-            *(integer("id"), integer("datastore_id"), template("options")),
-            rights=verbs.needed(Right.USE, Image.KIND),
-            summary="Create a VM template and images from a backup, with the rights for those",
-        )
+    registry.write(
+        "one.vm.backup",
+        _back_up,
+        *(integer("id"), Parameter("datastore_id", Type.INT, default=-1)),
+        Parameter("reset", Type.BOOLEAN, default=False),
+        rights=rights,
+        summary="Back up a VM; also needs USE DATASTORE. reset begins a new chain",
+    )
+    registry.write(
+        "one.vm.backupcancel",
+        _cancel,
+        integer("id"),
+        rights=rights,
+        summary="Cancel the backup of a virtual machine",
+    )
+    registry.write(
+        "one.image.restore",
+        _restore,
+        *(integer("id"), integer("datastore_id"), template("options")),
+        rights=verbs.needed(Right.USE, Image.KIND),
+        summary="Create a VM template and images from a backup, with the rights for those",
+    )
 
 
 def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:

@@ -36,15 +36,14 @@ class Outcome(TypedDict):
 
 
 def register(registry: Registry) -> None:
-    with registry.since(FINDINGS.level):
-        registry.write(
-            "one.host.check",
-            _check,
-            *(integer("id"), Parameter("name", Type.STRING, "")),
-            rights=verbs.needed(Right.ADMIN, Host.KIND),
-            summary="Check a host now, and list its findings as XML. With the ID -1, the name is"
-            " that of a host or a storage host (not in OpenNebula)",
-        )
+    registry.write(
+        "one.host.check",
+        _check,
+        *(integer("id"), Parameter("name", Type.STRING, "")),
+        rights=verbs.needed(Right.ADMIN, Host.KIND),
+        summary="Check a host now, and list its findings as XML. With the ID -1, the name is"
+        " that of a host or a storage host (not in OpenNebula)",
+    )
 
 
 def _check(call: Call, oid: int, name: str) -> str:

@@ -139,14 +139,13 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.ADMIN, Host.KIND),
         summary="Enable (0) or disable (1) a host, or take it offline (2)",
     )
-    with registry.since(maintenance.MAINTENANCES.level):
-        registry.write(
-            "one.host.flush",
-            _flush,
-            integer("id"),
-            rights=verbs.needed(Right.ADMIN, Host.KIND),
-            summary="Put a host into maintenance, which empties it (not in OpenNebula)",
-        )
+    registry.write(
+        "one.host.flush",
+        _flush,
+        integer("id"),
+        rights=verbs.needed(Right.ADMIN, Host.KIND),
+        summary="Put a host into maintenance, which empties it (not in OpenNebula)",
+    )
     verbs.register(registry, RESOURCE)
 
 

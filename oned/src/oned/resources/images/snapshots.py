@@ -35,14 +35,13 @@ def register(registry: Registry) -> None:
         (_REVERT, "Give an image the content of one of its snapshots"),
         (_FLATTEN, "Revert an image to a snapshot, and delete all its snapshots"),
     ):
-        with registry.since(Level.OPERATIONS):
-            registry.write(
-                f"one.image.snapshot{purpose}",
-                partial(_begin, purpose),
-                *(integer("id"), integer("snapshot_id")),
-                rights=verbs.needed(Right.MANAGE, Image.KIND),
-                summary=summary,
-            )
+        registry.write(
+            f"one.image.snapshot{purpose}",
+            partial(_begin, purpose),
+            *(integer("id"), integer("snapshot_id")),
+            rights=verbs.needed(Right.MANAGE, Image.KIND),
+            summary=summary,
+        )
 
 
 @contextmanager

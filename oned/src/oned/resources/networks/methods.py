@@ -124,14 +124,13 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.MANAGE, Network.KIND),
         summary="Retry (3) or dismiss (1) the failed updates of a virtual network's VMs",
     )
-    with registry.since(RESERVATIONS.level):
-        registry.write(
-            "one.vn.reserve",
-            partial(reservations.reserve, RESOURCE),
-            *(integer("id"), template("template")),
-            rights=verbs.needed(Right.USE, Network.KIND),
-            summary="Reserve addresses of a virtual network, as a network of the caller",
-        )
+    registry.write(
+        "one.vn.reserve",
+        partial(reservations.reserve, RESOURCE),
+        *(integer("id"), template("template")),
+        rights=verbs.needed(Right.USE, Network.KIND),
+        summary="Reserve addresses of a virtual network, as a network of the caller",
+    )
     verbs.register_info(registry, replace(RESOURCE, show=views.with_leases))
     verbs.register(registry, RESOURCE)
     clusters.register_membership(registry, Network)

@@ -19,18 +19,17 @@ from oned.resources.vms.model import Vm
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Host.KIND.level):
-        for name, handler, summary in (
-            ("addhost", _add_host, "Move a host into a cluster"),
-            ("delhost", _delete_host, "Move a host from a cluster to the default one"),
-        ):
-            registry.write(
-                f"one.cluster.{name}",
-                long_changes.method(handler),
-                *(integer("id"), integer("host_id")),
-                rights=("ADMIN CLUSTER", "ADMIN HOST"),
-                summary=summary,
-            )
+    for name, handler, summary in (
+        ("addhost", _add_host, "Move a host into a cluster"),
+        ("delhost", _delete_host, "Move a host from a cluster to the default one"),
+    ):
+        registry.write(
+            f"one.cluster.{name}",
+            long_changes.method(handler),
+            *(integer("id"), integer("host_id")),
+            rights=("ADMIN CLUSTER", "ADMIN HOST"),
+            summary=summary,
+        )
 
 
 @UPDATED.of(Cluster)

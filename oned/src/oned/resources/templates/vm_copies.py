@@ -35,31 +35,29 @@ _OF_ORIGINAL = ("SCHED_ACTION", "SUBMIT_ON_HOLD", "TM_MAD_SYSTEM")
 
 def register(registry: Registry) -> None:
     """Register the API methods ``one.vm.save``, ``one.vm.savetemplate`` and ``one.vm.clone``."""
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.save",
-            _save,
-            *(integer("id"), string("name")),
-            rights=(*verbs.needed(Right.MANAGE, Vm.KIND), "CREATE TEMPLATE"),
-            summary="Create a template of a VM as it is now, with its images (not in OpenNebula)",
-        )
+    registry.write(
+        "one.vm.save",
+        _save,
+        *(integer("id"), string("name")),
+        rights=(*verbs.needed(Right.MANAGE, Vm.KIND), "CREATE TEMPLATE"),
+        summary="Create a template of a VM as it is now, with its images (not in OpenNebula)",
+    )
     copying = verbs.needed(Right.MANAGE, Vm.KIND)
     copies = "copies of its disks, which need CREATE IMAGE and USE DATASTORE"
-    with registry.since(Level.FITNESS):
-        registry.write(
-            "one.vm.savetemplate",
-            _save_with_disks,
-            *(integer("id"), string("name")),
-            rights=(*copying, "CREATE TEMPLATE"),
-            summary=f"Create a template of a VM, with {copies} (not in OpenNebula)",
-        )
-        registry.write(
-            "one.vm.clone",
-            _clone,
-            *(integer("id"), string("name"), Parameter("hold", Type.BOOLEAN, default=False)),
-            rights=(*copying, "CREATE VM"),
-            summary=f"Copy a VM, with persistent {copies} (not in OpenNebula)",
-        )
+    registry.write(
+        "one.vm.savetemplate",
+        _save_with_disks,
+        *(integer("id"), string("name")),
+        rights=(*copying, "CREATE TEMPLATE"),
+        summary=f"Create a template of a VM, with {copies} (not in OpenNebula)",
+    )
+    registry.write(
+        "one.vm.clone",
+        _clone,
+        *(integer("id"), string("name"), Parameter("hold", Type.BOOLEAN, default=False)),
+        rights=(*copying, "CREATE VM"),
+        summary=f"Copy a VM, with persistent {copies} (not in OpenNebula)",
+    )
 
 
 def insert(draft: Draft, vm: Vm, name: str, template: Template) -> int:

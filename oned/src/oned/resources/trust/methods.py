@@ -48,40 +48,38 @@ class Scan(TypedDict):
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.VMS):
-        registry.write(
-            "one.host.scan",
-            _scan,
-            Parameter("name", Type.STRING, ""),
-            rights=_RIGHTS,
-            summary="Show the zone's public SSH key as XML. With a name, also the host key that"
-            " this machine offers, and whether the zone knows it (not in OpenNebula)",
-        )
-        registry.write(
-            "one.host.introduce",
-            _introduce,
-            string("names"),
-            rights=_RIGHTS,
-            summary="Let these machines and all others of the zone log in to each other, and list"
-            " the failures as XML. Spaces separate the names (not in OpenNebula)",
-        )
-    with registry.since(HOST_KEYS.level):
-        registry.write(
-            "one.host.trust",
-            _trust,
-            *(string("name"), string("key"), Parameter("replace", Type.BOOLEAN, False)),
-            rights=_RIGHTS,
-            summary="Store a machine's SSH host key for all servers. Another key than the known"
-            " one needs replace (not in OpenNebula)",
-        )
-        registry.write(
-            "one.host.forget",
-            _forget,
-            string("name"),
-            rights=_RIGHTS,
-            summary="Remove a machine's SSH keys from the zone and from its other machines, and"
-            " list the failures as XML (not in OpenNebula)",
-        )
+    registry.write(
+        "one.host.scan",
+        _scan,
+        Parameter("name", Type.STRING, ""),
+        rights=_RIGHTS,
+        summary="Show the zone's public SSH key as XML. With a name, also the host key that"
+        " this machine offers, and whether the zone knows it (not in OpenNebula)",
+    )
+    registry.write(
+        "one.host.introduce",
+        _introduce,
+        string("names"),
+        rights=_RIGHTS,
+        summary="Let these machines and all others of the zone log in to each other, and list"
+        " the failures as XML. Spaces separate the names (not in OpenNebula)",
+    )
+    registry.write(
+        "one.host.trust",
+        _trust,
+        *(string("name"), string("key"), Parameter("replace", Type.BOOLEAN, False)),
+        rights=_RIGHTS,
+        summary="Store a machine's SSH host key for all servers. Another key than the known"
+        " one needs replace (not in OpenNebula)",
+    )
+    registry.write(
+        "one.host.forget",
+        _forget,
+        string("name"),
+        rights=_RIGHTS,
+        summary="Remove a machine's SSH keys from the zone and from its other machines, and"
+        " list the failures as XML (not in OpenNebula)",
+    )
 
 
 def _scan(call: Call, name: str) -> str:

@@ -27,27 +27,26 @@ _PART_COST, _READ_COST = 400, 10
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.VMS):
-        for kind, model in _MODELS.items():
-            registry.read(
-                f"one.{model.KIND.root.lower()}.monitoring",
-                partial(_of_one, kind),
-                integer("id"),
-                rights=verbs.needed(Right.USE, model.KIND),
-                summary=f"The monitoring samples of a {model.KIND.word}, as XML",
-            )
+    for kind, model in _MODELS.items():
         registry.read(
-            "one.hostpool.monitoring",
-            lambda call, seconds: _of_pool(samples.HOST, call, lists.ALL, seconds),
-            _SECONDS,
-            summary="Samples of hosts from the last seconds (0: the newest, -1: all), as XML",
+            f"one.{model.KIND.root.lower()}.monitoring",
+            partial(_of_one, kind),
+            integer("id"),
+            rights=verbs.needed(Right.USE, model.KIND),
+            summary=f"The monitoring samples of a {model.KIND.word}, as XML",
         )
-        registry.read(
-            "one.vmpool.monitoring",
-            partial(_of_pool, samples.VM),
-            *(integer("filter"), _SECONDS),
-            summary="Samples of VMs from the last seconds (0: the newest, -1: all), as XML",
-        )
+    registry.read(
+        "one.hostpool.monitoring",
+        lambda call, seconds: _of_pool(samples.HOST, call, lists.ALL, seconds),
+        _SECONDS,
+        summary="Samples of hosts from the last seconds (0: the newest, -1: all), as XML",
+    )
+    registry.read(
+        "one.vmpool.monitoring",
+        partial(_of_pool, samples.VM),
+        *(integer("filter"), _SECONDS),
+        summary="Samples of VMs from the last seconds (0: the newest, -1: all), as XML",
+    )
 
 
 def _of_one(kind: int, call: Call, oid: int) -> Stream:

@@ -115,30 +115,29 @@ def register(registry: Registry) -> None:
     )
     owner = (integer("user_id"), integer("group_id"))
     both = "a virtual router and its VMs"
-    with registry.since(_KIND.level):
+    registry.write(
+        "one.vrouter.allocate",
+        _allocate,
+        text,
+        rights=verbs.needed(Right.CREATE, _KIND),
+        summary="Create a virtual router, and lease its floating addresses",
+    )
+    long = long_changes.method
+    for verb, handler, parameters, summary in (
+        ("instantiate", _instantiate, instances, "Create VMs of a virtual router"),
+        ("attachnic", long(_attach), [text], f"Add a NIC to {both}"),
+        ("detachnic", long(_detach), [integer("nic_id")], f"Remove a NIC from {both}"),
+        ("chmod", long(_chmod), ownership.BITS, f"Change the permissions of {both}"),
+        ("chown", long(_chown), owner, f"Give {both} to another user or group"),
+    ):
         registry.write(
-            "one.vrouter.allocate",
-            _allocate,
-            text,
-            rights=verbs.needed(Right.CREATE, _KIND),
-            summary="Create a virtual router, and lease its floating addresses",
+            f"one.vrouter.{verb}",
+            handler,
+            *(integer("id"), *parameters),
+            rights=verbs.needed(Right.MANAGE, _KIND),
+            summary=summary,
         )
-        long = long_changes.method
-        for verb, handler, parameters, summary in (
-            ("instantiate", _instantiate, instances, "Create VMs of a virtual router"),
-            ("attachnic", long(_attach), [text], f"Add a NIC to {both}"),
-            ("detachnic", long(_detach), [integer("nic_id")], f"Remove a NIC from {both}"),
-            ("chmod", long(_chmod), ownership.BITS, f"Change the permissions of {both}"),
-            ("chown", long(_chown), owner, f"Give {both} to another user or group"),
-        ):
-            registry.write(
-                f"one.vrouter.{verb}",
-                handler,
-                *(integer("id"), *parameters),
-                rights=verbs.needed(Right.MANAGE, _KIND),
-                summary=summary,
-            )
-        verbs.register(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _take_nics(call: Call, given: Template) -> list[dict[str, str]]:

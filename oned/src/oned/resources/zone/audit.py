@@ -55,21 +55,20 @@ class Search(NamedTuple):
 
 
 def register(registry: Registry) -> None:
-    with registry.since(RECORDS.level):
-        registry.read(
-            "one.zone.audit",
-            _page,
-            Parameter("after", Type.STRING, default="0"),
-            Parameter("user_id", Type.INT, default=_ANY),
-            Parameter("object", Type.STRING, default=""),
-            Parameter("object_id", Type.INT, default=_ANY),
-            Parameter("since", Type.STRING, default=""),
-            Parameter("until", Type.STRING, default=""),
-            Parameter("username", Type.STRING, default=""),
-            summary="A page of audit records as JSON lines. The first line is the value of"
-            " ``after`` for the next page, or empty at the end. ``object`` is a type, or"
-            " TYPE:NAME (not in OpenNebula)",
-        )
+    registry.read(
+        "one.zone.audit",
+        _page,
+        Parameter("after", Type.STRING, default="0"),
+        Parameter("user_id", Type.INT, default=_ANY),
+        Parameter("object", Type.STRING, default=""),
+        Parameter("object_id", Type.INT, default=_ANY),
+        Parameter("since", Type.STRING, default=""),
+        Parameter("until", Type.STRING, default=""),
+        Parameter("username", Type.STRING, default=""),
+        summary="A page of audit records as JSON lines. The first line is the value of"
+        " ``after`` for the next page, or empty at the end. ``object`` is a type, or"
+        " TYPE:NAME (not in OpenNebula)",
+    )
 
 
 def _page(  # noqa: PLR0917

@@ -24,15 +24,14 @@ FORMER_MAX = 64
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.FITNESS):
-        registry.write(
-            "one.zone.adoptkey",
-            _adopt,
-            *(integer("id"), string("old_key", secret=True), boolean("is_lost")),
-            when_disabled=True,
-            rights=("group oneadmin",),
-            summary="Encrypt with the leader's new one_key from now on (not in OpenNebula)",
-        )
+    registry.write(
+        "one.zone.adoptkey",
+        _adopt,
+        *(integer("id"), string("old_key", secret=True), boolean("is_lost")),
+        when_disabled=True,
+        rights=("group oneadmin",),
+        summary="Encrypt with the leader's new one_key from now on (not in OpenNebula)",
+    )
 
 
 def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:

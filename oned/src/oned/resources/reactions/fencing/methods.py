@@ -30,29 +30,27 @@ RENEWED_VMS_MAX = 1000
 
 
 def register(registry: Registry) -> None:
-    with registry.since(fences.FENCES.level):
-        registry.write(
-            "one.host.fenced",
-            _fenced,
-            integer("id"),
-            rights=verbs.needed(Right.ADMIN, Host.KIND),
-            summary="Confirm that a host is powered off (not in OpenNebula)",
-        )
-        registry.read(
-            "one.vm.ha",
-            _of_vm,
-            integer("id"),
-            rights=verbs.needed(Right.USE, Vm.KIND),
-            summary="What would happen to a VM if its host failed, as XML (not in OpenNebula)",
-        )
-    with registry.since(Cluster.KIND.level):
-        registry.read(
-            "one.cluster.ha",
-            _availability,
-            integer("id"),
-            rights=verbs.needed(Right.USE, Cluster.KIND),
-            summary="Whether a cluster can lose any one host, as XML (not in OpenNebula)",
-        )
+    registry.write(
+        "one.host.fenced",
+        _fenced,
+        integer("id"),
+        rights=verbs.needed(Right.ADMIN, Host.KIND),
+        summary="Confirm that a host is powered off (not in OpenNebula)",
+    )
+    registry.read(
+        "one.vm.ha",
+        _of_vm,
+        integer("id"),
+        rights=verbs.needed(Right.USE, Vm.KIND),
+        summary="What would happen to a VM if its host failed, as XML (not in OpenNebula)",
+    )
+    registry.read(
+        "one.cluster.ha",
+        _availability,
+        integer("id"),
+        rights=verbs.needed(Right.USE, Cluster.KIND),
+        summary="Whether a cluster can lose any one host, as XML (not in OpenNebula)",
+    )
 
 
 def _fenced(call: Call, oid: int) -> int:

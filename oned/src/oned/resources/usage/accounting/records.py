@@ -44,13 +44,12 @@ _MONITORING = BodyFields(Vm.KIND, "MONITORING")
 
 
 def register(registry: Registry) -> None:
-    with registry.since(LEDGER.level):
-        registry.read(
-            "one.vmpool.accounting",
-            _accounting,
-            *(integer("filter"), integer("start_time"), integer("end_time")),
-            summary="History records of virtual machines that overlap a period, as XML",
-        )
+    registry.read(
+        "one.vmpool.accounting",
+        _accounting,
+        *(integer("filter"), integer("start_time"), integer("end_time")),
+        summary="History records of virtual machines that overlap a period, as XML",
+    )
 
 
 def require_complete(call: Call) -> None:

@@ -78,21 +78,20 @@ _IMPORTED_BEFORE = rows.loose(
 
 def register(registry: Registry) -> None:
     """Register ``one.vmpool.calculateshowback`` and ``one.vmpool.showback``."""
-    with registry.since(CALCULATED.level):
-        registry.write(
-            "one.vmpool.calculateshowback",
-            _calculate,
-            *_PERIOD,
-            when_disabled=True,
-            rights=("group 0",),
-            summary="Calculate the cost of all virtual machines in a range of months",
-        )
-        registry.read(
-            "one.vmpool.showback",
-            _showback,
-            *(integer("filter"), *_PERIOD),
-            summary="The calculated cost of virtual machines by month, as XML",
-        )
+    registry.write(
+        "one.vmpool.calculateshowback",
+        _calculate,
+        *_PERIOD,
+        when_disabled=True,
+        rights=("group 0",),
+        summary="Calculate the cost of all virtual machines in a range of months",
+    )
+    registry.read(
+        "one.vmpool.showback",
+        _showback,
+        *(integer("filter"), *_PERIOD),
+        summary="The calculated cost of virtual machines by month, as XML",
+    )
 
 
 def _calculate(call: Call, *period: int) -> str:

@@ -11,15 +11,14 @@ from oned.resources.zone.credentials import conversion
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.SHARED_FAULTS):
-        registry.write(
-            "one.zone.protectcredentials",
-            _protect,
-            integer("id"),
-            when_disabled=True,
-            rights=("group oneadmin",),
-            summary="Hash passwords slowly and encrypt other credentials (not in OpenNebula)",
-        )
+    registry.write(
+        "one.zone.protectcredentials",
+        _protect,
+        integer("id"),
+        when_disabled=True,
+        rights=("group oneadmin",),
+        summary="Hash passwords slowly and encrypt other credentials (not in OpenNebula)",
+    )
 
 
 def _protect(call: Call, oid: int) -> int:

@@ -14,6 +14,5 @@ from oned.resources.zone.database import bodies, purging, repair
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.OPERATIONS):
-        for module in (bodies, purging, repair):
-            module.register(registry)
+    for module in (bodies, purging, repair):
+        module.register(registry)
