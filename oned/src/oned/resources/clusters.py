@@ -90,10 +90,9 @@ def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
     return None
 
 
-def _check_update(call: Call, cluster: Cluster, new: Template) -> None:
-    """Validate a new cluster template's settings for VM high availability and dedicated hosts."""
-    ha_settings.check_cluster(call, new, cluster.template)
-    dedication_settings.check_level(call, new, cluster.template)
+def _check_update(_call: Call, cluster: Cluster, new: Template) -> None:
+    """Validate a new cluster template's settings for VM high availability."""
+    ha_settings.check_cluster(new, cluster.template)
 
 
 def _updated(call: Call, cluster: Cluster, old: Template) -> None:

@@ -30,7 +30,6 @@ from oned.resources.vmgroups import methods as vmgroups
 from oned.resources.vms.definition import allocation as vms
 from oned.resources.vrouters import methods as vrouters
 
-LEVEL = Level.FITNESS
 
 SIZE_MAX = 512 * 1024
 """Bytes of the objects in one call. With its other rows, a VM's change is 2.6 times its size."""
@@ -85,9 +84,8 @@ def owned(call: Call, uid: int) -> Steps[list[Owned]]:
     """List a user's objects, without DONE VMs: those keep their owner for the accounting."""
     objects: list[Owned] = []
     for resource in RESOURCES:
-        if call.has(resource.kind.level):
-            objects += (more := _of_kind(call.reader, resource, uid))
-            yield QUERY * (1 + len(more))
+        objects += (more := _of_kind(call.reader, resource, uid))
+        yield QUERY * (1 + len(more))
     return objects
 
 

@@ -54,11 +54,11 @@ def has_ended(reader: Reader, uid: int, login_id: str) -> bool:
 def end_all(draft: Draft, uid: int) -> None:
     """End a user's console logins to this zone, except those of the current second.
 
-    Does nothing if the zone's level is too low, or if no trusted time is available.
+    Does nothing if no trusted time is available.
     """
     call = draft.call
     offsets = call.clock_offsets()
-    if call.has(LOGOUTS.level) and (offsets.is_held or call.is_time_sure()):
+    if offsets.is_held or call.is_time_sure():
         now = call.now + round(offsets.expiry)
         row = draft.get(LOGOUTS, uid) or Logouts(uid)
         draft.put(LOGOUTS, row._replace(horizon=max(row.horizon, f"{now:010}")))

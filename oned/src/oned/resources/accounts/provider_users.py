@@ -72,11 +72,10 @@ def refusal(text: str) -> Failure:
 
 
 def check_level(call: Call) -> None:
-    """Refuse single sign-on until all servers and all zones of the federation support it.
+    """Refuse single sign-on until all zones of the federation support it.
 
     Older ones would treat the provider's users as local users.
     """
-    call.require(Level.FITNESS, "Single sign-on")
     if not membership.has_level(call.reader, membership.RECOVERY):
         raise action_error("Single sign-on needs all zones of the federation to be upgraded")
 

@@ -113,7 +113,6 @@ def once(method: Method, key: str) -> Method:
         Raises:
             AlreadyDone: the key has a receipt already.
         """
-        call.require(RECEIPTS.level, "A receipt")
         if (earlier := answer_to(call.reader, call.author.uid, key, call.now)) is not None:
             raise AlreadyDone(earlier)
         answer = method.handler(call, *arguments)
@@ -142,5 +141,5 @@ def record(call: Call, uid: int, key: str, answer: int) -> None:
 @DELETED.of(User)
 def _forget(draft: Draft, user: User) -> None:
     """Delete the receipts of a deleted user."""
-    if draft.call.has(RECEIPTS.level) and draft.get(RECEIPTS, user.oid):
+    if draft.get(RECEIPTS, user.oid):
         draft.delete(RECEIPTS, user.oid)

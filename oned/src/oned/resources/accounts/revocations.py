@@ -33,7 +33,7 @@ ONLY_HERE = (
 
 
 def are_recorded(reader: Reader) -> bool:
-    """Return True if all servers and zones support stamps, serials and denials."""
+    """Return True if all zones of the federation support stamps, serials and denials."""
     return membership.has_level(reader, membership.RECOVERY)
 
 
@@ -58,8 +58,8 @@ def _record(draft: Draft, user: User) -> None:
     call = draft.call
     if draft.is_new(User, user.oid) or (before := User.load(call.reader, user.oid)) is None:
         return
-    # A token that becomes usable was left behind by an earlier release, and must not be revived.
-    # One with a serial is kept: an administrator has created it in advance.
+    # A token without a serial that becomes usable may be one that was revoked, and must not be
+    # revived. One with a serial is kept: an administrator has created it in advance.
     user.tokens = [
         token
         for token in user.tokens

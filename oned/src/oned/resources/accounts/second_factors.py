@@ -120,7 +120,7 @@ def register(registry: Registry) -> None:
 def check_requirement(call: Call, group: Group, new: Template) -> None:
     """Refuse a group template that newly requires a second factor, if that would be ignored.
 
-    Servers and zones of an older release do not enforce the requirement.
+    Zones that do not support second factors do not enforce the requirement.
     """
     if factors.is_required_by(new) and not factors.is_required_by(group.template):
         _require_level(call, factors.REQUIRED)
@@ -148,8 +148,7 @@ def _sunstones(template: Template) -> list[list[str]]:
 
 
 def _require_level(call: Call, feature: str) -> None:
-    """Refuse ``feature`` until all servers and federated zones support second factors."""
-    call.require(ATTEMPTS.level, feature)
+    """Refuse ``feature`` until all zones of the federation support second factors."""
     if not revocations.are_recorded(call.reader):
         raise action_error(
             f"{feature} needs all zones of the federation to be upgraded: see 'onezone federation"
@@ -287,5 +286,5 @@ def remove_from(user: User) -> None:
 @DELETED.of(User)
 def _forget(draft: Draft, user: User) -> None:
     """Delete the recorded code attempts of a deleted user."""
-    if draft.call.has(ATTEMPTS.level) and draft.get(ATTEMPTS, user.oid):
+    if draft.get(ATTEMPTS, user.oid):
         draft.delete(ATTEMPTS, user.oid)

@@ -177,7 +177,7 @@ def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
         detail = result["details"]["md5"] if row.purpose == PUBLISH else ""
     else:
         detail = result.get("message") or result["outcome"]
-    if call.has(PROGRESS.level) and (begun := PROGRESS.get(call.reader, row.oid)):
+    if begun := PROGRESS.get(call.reader, row.oid):
         withdraw(draft, row.oid)
         outcome = DONE if is_done else FAILED
         draft.put(PROGRESS, begun._replace(outcome=outcome, detail=detail[:DETAIL_MAX]))

@@ -38,7 +38,7 @@ _ONE_OF_EACH_ZONE = "SELECT zone_id, min(oid) FROM federation_app_jobs GROUP BY 
 
 def of(call: Call, oid: int) -> Job | None:
     """Return the job of app ``oid``, or None."""
-    return JOBS.get(call.reader, oid) if call.has(JOBS.level) else None
+    return JOBS.get(call.reader, oid)
 
 
 def are_used(call: Call, oid: int) -> bool:
@@ -46,7 +46,7 @@ def are_used(call: Call, oid: int) -> bool:
 
     That is so in a federation. A zone that has left one still finishes its existing jobs.
     """
-    has_begun = call.has(PROGRESS.level) and PROGRESS.get(call.reader, oid)
+    has_begun = PROGRESS.get(call.reader, oid)
     return bool(call.membership.epoch or has_begun or of(call, oid))
 
 

@@ -1,7 +1,4 @@
-"""Checks the template of a datastore, and completes it with what follows from its drivers.
-
-``has_level`` tells whether the zone has reached a given level.
-"""
+"""Checks the template of a datastore, and completes it with what follows from its drivers."""
 
 import re
 from collections.abc import Callable
@@ -111,13 +108,13 @@ def first_datastores(config: Config, uname: str, gname: str) -> list[Datastore]:
         (2, "files", "TYPE=FILE_DS\nTM_MAD=local\nDS_MAD=fs"),
     ):
         datastore = Datastore(oid=oid, name=name, uname=uname, gname=gname, clusters={DEFAULT})
-        initialize(datastore, Template.parse(text), config, lambda level: level <= Level.VMS)
+        initialize(datastore, Template.parse(text), config)
         datastores.append(datastore)
     return datastores
 
 
 def initialize(
-    datastore: Datastore, template: Template, config: Config, has_level: Callable[[int], bool]
+    datastore: Datastore, template: Template, config: Config
 ) -> None:
     """Validate ``template``, and fill in a new datastore from it. The ID must be set already."""
     datastore.base_path = f"{config.datastore_location}/{datastore.oid}"
@@ -128,10 +125,10 @@ def initialize(
     is_system = types.bare(template.get("TYPE")).upper() == Type.SYSTEM_DS.name
     if is_system and template.get("DS_MAD") not in ("", NO_DRIVER):
         raise internal_error("SYSTEM datastores cannot have DS_MAD defined.")
-    apply_template(datastore, has_level)
+    apply_template(datastore)
 
 
-def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> None:
+def apply_template(datastore: Datastore) -> None:
     """Set a datastore's type and drivers from its template, and add the derived attributes.
 
     A type or driver that the template does not name stays as it is.
@@ -159,9 +156,7 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
     else:
         datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, (*DS_MADS, DUMMY))
         datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, tuple(BY_TM_MAD))
-        # Below its level a backend's images are always copied, and count in quotas as copies.
-        backend = datastore.backend if has_level(datastore.backend.level) else LOCAL
-        derived = backend.image_attributes()
+        derived = datastore.backend.image_attributes()
         if datastore.tm_mad == "qcow2" and not template.get("DRIVER"):
             template.set("DRIVER", "qcow2")
     _check_base_path(datastore)

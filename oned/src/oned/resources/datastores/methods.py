@@ -62,21 +62,6 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
     return None
 
 
-def _check_level(call: Call, datastore: Datastore) -> None:
-    """Refuse a datastore whose type, backend or attributes not all servers support yet."""
-    for name, kind in ((COMPATIBLE, IDS), ("LIMIT_TRANSFER_BW", BANDWIDTH)):
-        if kind.read(datastore.template.get(name), None):
-            call.require(Level.OPERATIONS, name)
-    if datastore.type == model.Type.BACKUP_DS:
-        call.require(Level.OPERATIONS, "A backup datastore")
-    if datastore.is_system:
-        call.require(datastore.backend.level, f"A system datastore with TM_MAD {datastore.tm_mad}")
-        return
-    # Images whose disks are files need no level: below it, they are copied.
-    for backend in (it for it in backends.ALL if not it.disk_type.is_in_directory):
-        has_volumes = datastore.ds_mad == backend.ds_mad and not backend.has_image_files
-        if has_volumes or datastore.tm_mad in backend.tm_mads:
-            call.require(backend.level, f"A {backend.title} datastore")
 
 
 def _places(datastore: Datastore) -> dict[str, str]:
@@ -114,8 +99,7 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     old = replace(datastore, template=former)
     is_confirmed = checks.is_yes(datastore.template, MOVED) and call.caller.is_admin
     datastore.template.remove(MOVED)
-    attributes.apply_template(datastore, call.has)
-    _check_level(call, datastore)
+    attributes.apply_template(datastore)
     _check_place_rights(call, datastore, _places(old))
     if datastore.oid == 0 and not datastore.is_system:
         raise internal_error("Cannot update template. Datastore 0 must be a SYSTEM_DS.")
@@ -226,8 +210,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
     verbs.check_free_name(call, RESOURCE, template.get("NAME"))
     with Draft(call) as draft:
         datastore = _insert(draft, call.own(Datastore(name=template.get("NAME"))))
-        attributes.initialize(datastore, template, call.config, call.has)
-        _check_level(call, datastore)
+        attributes.initialize(datastore, template, call.config)
         _check_place_rights(call, datastore, {})
         RESOURCE.quota(call, datastore.uid, datastore.oid)(datastore)
         sealing.seal(draft, Datastore.KIND, template, old=Template())

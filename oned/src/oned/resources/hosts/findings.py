@@ -50,7 +50,7 @@ FINDINGS = Table("host_findings", _Row, level=Level.SAFEGUARDS, shared=False)
 
 def load(call: Call, oid: int) -> Findings:
     """Return the stored findings of host ``oid``; empty ones if it was never checked."""
-    row = FINDINGS.get(call.reader, oid) if call.has(FINDINGS.level) else None
+    row = FINDINGS.get(call.reader, oid)
     return msgspec.json.decode(row.body, type=Findings) if row else Findings()
 
 
@@ -68,8 +68,6 @@ def record(call: Call, oid: int, found: Findings, reported: Sequence[str]) -> No
     # A report withdraws its warning as soon as the cause is gone, which a copy would prevent.
     lines = _limited([it for it in dict.fromkeys(found.lines) if it not in reported])
     found = msgspec.structs.replace(found, lines=lines, on_request=_limited(found.on_request))
-    if not call.has(Level.MAINTENANCE):
-        found = msgspec.structs.replace(found, unmounted=(), unshared=())
     if host is None or found == (before := load(call, oid)):
         return
     with Draft(call) as draft:

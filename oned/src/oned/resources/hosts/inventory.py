@@ -141,20 +141,19 @@ class Occupancy:
 
 def load(call: Call, oid: int) -> str:
     """Return a host's inventory as JSON; empty until it has reported one."""
-    row = INVENTORIES.get(call.reader, oid) if call.has(INVENTORIES.level) else None
+    row = INVENTORIES.get(call.reader, oid)
     return row.body if row else ""
 
 
 def record(call: Call, oid: int, reported: Inventory) -> None:
     """Store a host's inventory if it has changed.
 
-    Invalid devices are dropped, as are nodes and devices beyond the limits. Does nothing until all
-    servers support inventories.
+    Invalid devices are dropped, as are nodes and devices beyond the limits.
     """
     devices = list(filter(_is_valid, reported["devices"][:DEVICES_MAX]))
     kept = Inventory(nodes=reported["nodes"][:NODES_MAX], devices=devices)
     body = msgspec.json.encode(kept).decode()
-    if call.has(INVENTORIES.level) and body != load(call, oid):
+    if body != load(call, oid):
         with Draft(call) as draft:
             draft.put(INVENTORIES, InventoryRow(call.load(Host, oid).oid, body))
 

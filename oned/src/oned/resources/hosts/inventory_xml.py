@@ -46,8 +46,6 @@ def fill_all(call: Call, oids: Sequence[int], bodies: list[str]) -> list[str]:
 
     Inventories and bookings take two queries in all. Use this only in read calls.
     """
-    if not call.has(INVENTORIES.level):
-        return bodies
     span = (min(oids), max(oids))
     filler = _Filler(call)
     stored = {row[0]: str(row[1]) for row in call.reader.rows(_INVENTORIES, span)}

@@ -74,7 +74,7 @@ MOVERS = Table(
 
 def load(call: Call, host_id: int) -> Maintenance | None:
     """Return the maintenance of a host, or None if it is in none."""
-    return MAINTENANCES.get(call.reader, host_id) if call.has(MAINTENANCES.level) else None
+    return MAINTENANCES.get(call.reader, host_id)
 
 
 def begin(draft: Draft, host: Host, stage: Stage) -> None:

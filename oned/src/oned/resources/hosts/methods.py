@@ -71,12 +71,10 @@ def _cascade(draft: Draft, host: Host) -> None:
     """Remove a deleted host from its cluster, and delete its rows in other tables."""
     draft.edit(Cluster, host.cluster_id).hosts.discard(host.oid)
     maintenance.end(draft, host)
-    if draft.call.has(fences.FENCES.level):
-        for table in (fences.FENCES, records.LEFTOVERS, records.BOOTS, records.ADDRESSES):
-            draft.clear(table, host.oid)
-        draft.clear(inventory.INVENTORIES, host.oid)
-    if draft.call.has(findings.FINDINGS.level):
-        draft.clear(findings.FINDINGS, host.oid)
+    for table in (fences.FENCES, records.LEFTOVERS, records.BOOTS, records.ADDRESSES):
+        draft.clear(table, host.oid)
+    draft.clear(inventory.INVENTORIES, host.oid)
+    draft.clear(findings.FINDINGS, host.oid)
 
 
 def _updated(call: Call, host: Host, old: Template) -> None:
@@ -85,9 +83,8 @@ def _updated(call: Call, host: Host, old: Template) -> None:
     FENCE_STATE, FENCE_ERROR and MAINTENANCE_STATE are reset from the stored state, so an update
     cannot change them.
     """
-    defaults.check(call, host, old)
-    ha_settings.check_host(call, host.template, old)
-    dedication_settings.check_level(call, host.template, old)
+    defaults.check(host, old)
+    ha_settings.check_host(host.template)
     fences.show(host, fences.load(call.reader, host.oid))
     maintenance.show(host, maintenance.load(call, host.oid))
     host.follow(call.load(Cluster, host.cluster_id))

@@ -44,13 +44,13 @@ def record_addresses(call: Call, oid: int, reported: list[str]) -> None:
     """Store a host's IP addresses, if they have changed.
 
     If there are too many, or one is invalid, an empty list is stored: blocklisting only some of
-    them would not fence the host. Does nothing until all servers support this table.
+    them would not fence the host.
     """
     row = Addresses(call.load(Host, oid).oid, "")
     if len(reported) <= ADDRESSES_MAX:
         with suppress(ValueError):
             row = row._replace(body=" ".join(sorted(str(ip_address(it)) for it in reported)))
-    if call.has(ADDRESSES.level) and ADDRESSES.get(call.reader, oid) != row:
+    if ADDRESSES.get(call.reader, oid) != row:
         with Draft(call) as draft:
             draft.put(ADDRESSES, row)
 

@@ -45,7 +45,7 @@ def source_rows(call: Call, host: Host) -> list[Row | None]:
         (findings.FINDINGS, host.oid),
         (fences.FENCES, host.oid),
     )
-    return [table.read(call.reader, (key,)) for table, key in keys if call.has(table.level)]
+    return [table.read(call.reader, (key,)) for table, key in keys]
 
 
 def essence(host: Host, report: Report) -> tuple[object, ...]:

@@ -61,15 +61,6 @@ TEMPLATE = Schema(
 )
 
 
-def check_level(call: Call, values: checks.Values, stored: checks.Values) -> None:
-    """Refuse attributes that older servers would ignore, until all servers are upgraded.
-
-    These are MD5, SHA1, PERSISTENT_TYPE, ARCHIVE_MEMBER and UPLOAD_BYTES. A value in ``values`` is
-    accepted if it is empty, or equals the one in ``stored``.
-    """
-    for name in ("MD5", "SHA1", "PERSISTENT_TYPE", MEMBER, UPLOAD):
-        if types.bare(text := values.get(name, "")) and text != stored.get(name, ""):
-            call.require(Level.OPERATIONS, name)
 
 
 def check_size(size_mb: int) -> None:
@@ -86,8 +77,8 @@ def is_immutable(values: checks.Values) -> bool:
 def stays_writable(values: checks.Values) -> bool:
     """Return True for an IDE disk whose READONLY is true, but not spelled "YES".
 
-    An IDE disk cannot be read-only. Servers of zone level 3 read such spellings as NO, so the disk
-    stays writable, with a warning.
+    An IDE disk cannot be read-only. Stored images and templates may have such a spelling, and their
+    VMs must boot, so the disk stays writable, with a warning.
     """
     device = types.bare(values.get("TARGET", "") or values.get("DEV_PREFIX", ""))
     return (

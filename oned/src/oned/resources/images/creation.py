@@ -312,7 +312,6 @@ def _from_template(call: Call, template: Template, datastore: Datastore, *, is_a
             attribute="DATASTORE_ID",
         )
     check_count(template)
-    attributes.check_level(call, template, {})
     checks.accept(attributes.TEMPLATE, template)
     persistent = template.get("PERSISTENT") or _default(call, "DEFAULT_IMAGE_PERSISTENT_NEW")
     image = Image(
@@ -323,7 +322,7 @@ def _from_template(call: Call, template: Template, datastore: Datastore, *, is_a
         source=types.bare(template.get("SOURCE")),
         template=template,
     )
-    _check_type(call, image, datastore)
+    _check_type(image, datastore)
     verbs.check_free_name(call, RESOURCE, image.name)
     if types.bare(template.get(UPLOAD)):
         _check_upload(image)
@@ -339,7 +338,7 @@ def _from_template(call: Call, template: Template, datastore: Datastore, *, is_a
     return image
 
 
-def _check_type(call: Call, image: Image, datastore: Datastore) -> None:
+def _check_type(image: Image, datastore: Datastore) -> None:
     """Refuse a disk image in a file datastore, and a kernel, ramdisk or context file elsewhere."""
     kinds = "IMAGES of type KERNEL, RAMDISK and CONTEXT"
     if datastore.type != datastores.Type.FILE_DS:
@@ -347,9 +346,7 @@ def _check_type(call: Call, image: Image, datastore: Datastore) -> None:
             raise internal_error(
                 f"{kinds} cannot be registered in an IMAGE_DS datastore", attribute="DATASTORE_ID"
             )
-    elif image.is_file:
-        call.require(Level.OPERATIONS, f"An image of type {Type(image.type).name}")
-    else:
+    elif not image.is_file:
         raise internal_error(
             f"Only {kinds} can be registered in a FILE_DS datastore", attribute="DATASTORE_ID"
         )

@@ -72,7 +72,7 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     image.update_state()
     datastore = call.view(Datastore, image.datastore_id)
     return {
-        **(datastore.disk_defaults if call.has(Level.SAFEGUARDS) else {}),
+        **datastore.disk_defaults,
         **checks.given(attributes.OF_DISKS.canonical(inherited)),
         "READONLY": types.BOOLEAN.format(checks.is_yes(inherited, "READONLY")),
         **{name: value for name, value in disk.items() if value and name not in _FLAGS},

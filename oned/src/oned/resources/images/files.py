@@ -80,7 +80,7 @@ def order(
     """
     seconds = _timeout_seconds(image, work)
     work = for_backend(draft.call, image, work)
-    if work["action"] == "remove" and draft.call.has(Level.SHARED_FAULTS):
+    if work["action"] == "remove":
         work = {**work, "expected": Expected(disks={IMAGE: image.snapshots.next_id}, files=[])}
     if staged:
         work = EndUpload(action="end-upload", staged=staged, work=work)

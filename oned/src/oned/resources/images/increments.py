@@ -54,7 +54,7 @@ def _read(body: Body) -> tuple[Increment, ...]:
 
 INCREMENTS = Element("increments", "BACKUP_INCREMENTS", _write, _read, is_immutable=True)
 
-# A server of level 3 writes the short form for other images, and servers compare their rows.
+# Images that are no backups are stored with the short form, and servers compare their rows.
 DISK_IDS = ids("backup_disk_ids")._replace(
     write=lambda disks: xml.ids("BACKUP_DISK_IDS", disks) if disks else "<BACKUP_DISK_IDS/>"
 )

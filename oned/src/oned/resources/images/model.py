@@ -248,10 +248,9 @@ class Image(PoolObject):
         self.state = State.ERROR
 
     def fail_with_code(self, call: Call, code: ReasonCode, message: str) -> None:
-        """Put the image in state ERROR like ``fail``, and store ``code`` if the level allows it."""
+        """Put the image in state ERROR like ``fail``, and store ``code``."""
         self.fail(message, call.now)
-        if call.has(reason_codes.LEVEL):
-            self.template.set(_ERROR_CODE, code.value)
+        self.template.set(_ERROR_CODE, code.value)
 
     @property
     def error_code(self) -> str:
@@ -282,7 +281,7 @@ def check_count(template: Template, stored: int = 0) -> None:
         raise internal_error(f"An image has {ATTRIBUTES_MAX} attributes at most")
 
 
-def _updated(call: Call, image: Image, former: Template) -> None:
+def _updated(_call: Call, image: Image, former: Template) -> None:
     """Validate an image's updated template, and restore the fixed attributes of a backup.
 
     An update cannot change PERSISTENT, TYPE, SIZE or FORMAT. An attempt to make an OS or DATABLOCK
@@ -293,7 +292,6 @@ def _updated(call: Call, image: Image, former: Template) -> None:
         image.template.remove(name)
         if name in former:
             image.template.set(name, former.get(name))
-    attributes.check_level(call, image.template, former)
 
     def differs[V](name: str, kind: types.Type[V], present: V) -> bool:
         """Return True if the update has set ``name`` to a valid value other than ``present``."""

@@ -42,7 +42,7 @@ TPMS = Table(
 
 def load(draft: Draft, image_id: int) -> SavedTpm | None:
     """Return an image's TPM, or None if it has none."""
-    return draft.get(TPMS, image_id) if draft.call.has(TPMS.level) else None
+    return draft.get(TPMS, image_id)
 
 
 def copy(draft: Draft, original_id: int, image_id: int) -> None:

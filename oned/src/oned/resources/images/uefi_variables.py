@@ -31,13 +31,13 @@ VARIABLES = Table("image_variables", SavedVariables, level=Level.SHARED_FAULTS, 
 
 def load(call: Call, image_id: int) -> SavedVariables | None:
     """Return an image's variables, or None if it has none."""
-    return VARIABLES.get(call.reader, image_id) if call.has(VARIABLES.level) else None
+    return VARIABLES.get(call.reader, image_id)
 
 
 def store(draft: Draft, image_id: int, firmware: str, packed: list[str]) -> None:
-    """Give an image variables, unless they are empty or too large, or the zone level is too low."""
+    """Give an image variables, unless they are empty or too large."""
     text = "".join(packed)
-    if 0 < len(text) <= PACKED_MAX and draft.call.has(VARIABLES.level):
+    if 0 < len(text) <= PACKED_MAX:
         draft.put(VARIABLES, SavedVariables(image_id, firmware, text))
 
 
@@ -49,5 +49,5 @@ def copy(draft: Draft, original_id: int, image_id: int) -> None:
 
 def delete(draft: Draft, image_id: int) -> None:
     """Delete an image's variables, if it has any."""
-    if draft.call.has(VARIABLES.level) and draft.get(VARIABLES, image_id):
+    if draft.get(VARIABLES, image_id):
         draft.delete(VARIABLES, image_id)

@@ -25,9 +25,6 @@ UNCHECKED = "no capacity check"
 """The purpose of the first order, if an administrator has asked for that."""
 
 
-def require_level(call: Call) -> None:
-    """Refuse uploads until all servers of the zone support them."""
-    call.require(Level.OPERATIONS, "Uploading an image")
 
 
 def wait(call: Call, datastore: Datastore, oid: int, length: int, reading: Reading) -> AwaitUpload:

@@ -77,7 +77,6 @@ def begin(draft: Draft, template: Template) -> Export | None:
     oid = checks.optional(template, FROM_APP, APP_ID, None)
     if oid is None:
         return None
-    call.require(Level.OPERATIONS, FROM_APP)
     with referenced():
         app = call.load_authorized(App, oid, Right.USE)
     if app.type != AppType.IMAGE:

@@ -16,7 +16,7 @@ def limits(nic: Mapping[str, str]) -> dict[str, dict[str, int]]:
     """Return a NIC's non-zero limits under libvirt's names, as in ``{"inbound": {"peak": 10}}``."""
     by_direction: dict[str, dict[str, int]] = {}
     for key in filter(nic.keys().__contains__, _ITEMS):
-        # A NIC stored at level 3 may have any word for "off".
+        # A stored NIC may have any word for "off".
         if (text := nic[key]).isdecimal() and int(text):
             direction, rate = _ITEMS[key]
             by_direction.setdefault(direction, {})[rate] = int(text)

@@ -64,7 +64,7 @@ def add(call: Call, network: Network, vector: Vector) -> None:
         size=0,
         attributes=_attributes(_suited(call, kind, vector), {}),
     )
-    _check_type(call, added)
+    _check_type(added)
     if not added.is_shared:
         added.mac = _first_mac(call, added, vector)
     added.size = _size(added, vector.get("SIZE") or _rest_of_prefix(added))
@@ -100,7 +100,7 @@ def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
     }
     if found.ip6 is not None:
         found.attributes.setdefault("PREFIX_LENGTH", old["PREFIX_LENGTH"])
-    _check_type(call, found)
+    _check_type(found)
     size = _size(found, vector["SIZE"]) if vector.get("SIZE") else found.size
     if network.is_reservation and size != found.size:
         raise internal_error("The SIZE of a reservation cannot be changed.", attribute="SIZE")
@@ -205,14 +205,10 @@ def _suited(call: Call, kind: str, vector: Mapping[str, str]) -> Mapping[str, st
     return {key: it for key, it in vector.items() if key not in alien}
 
 
-def _check_type(call: Call, changed: Range) -> None:
-    """Check that the attributes suit the range's type and the zone's level."""
+def _check_type(changed: Range) -> None:
+    """Check that the attributes suit the range's type."""
     kind = changed.type
-    if kind not in ("IP4", "ETHER"):
-        call.require(Level.OPERATIONS, f"An address range of TYPE {kind}")
     used = [it for it in attributes.ADDRESSING if not types.is_off(changed.attributes.get(it, ""))]
-    for key in used:
-        call.require(Level.OPERATIONS, f"AR/{key}")
     if ("PORT_START" in used) != ("PORT_SIZE" in used):
         raise internal_error(
             "PORT_START and PORT_SIZE must be set together", attribute="PORT_START"

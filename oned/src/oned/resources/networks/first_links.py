@@ -1,8 +1,7 @@
 """Records the links that a network of an imported zone had before its first update.
 
 OpenNebula lets a NIC override its link's settings, but does not record that it does. Comparing a
-NIC that was never updated with its first link tells its own values from inherited ones, whichever
-release imported it.
+NIC that was never updated with its first link tells its own values from inherited ones.
 """
 
 import json
@@ -30,23 +29,15 @@ class FirstLinks(NamedTuple):
 
 ROWS = Table("network_first_links", FirstLinks, level=Level.SHARED_FAULTS, shared=False)
 
-UNRECORDED = Reactions()
-"""A network's first update begins at a level that lacks the table. A reaction may refuse it."""
 
 
 def record(draft: Draft, network: Network, links: Mapping[int, Mapping[str, str]]) -> None:
-    """Store a network's former ``links``, by range ID, if an imported zone first updates it.
-
-    If the zone's level lacks the table, run the reactions to ``UNRECORDED`` instead.
-    """
+    """Store a network's former ``links``, by range ID, if an imported zone first updates it."""
     call = draft.call
     if updates.version(call, network.oid) or activation.read(call.reader) is None:
         return
-    if call.has(ROWS.level):
-        kept = {key: link for key, link in links.items() if key == WHOLE or link != links[WHOLE]}
-        draft.put(ROWS, FirstLinks(network.oid, json.dumps(kept, separators=(",", ":"))))
-    else:
-        UNRECORDED.run(draft, network)
+    kept = {key: link for key, link in links.items() if key == WHOLE or link != links[WHOLE]}
+    draft.put(ROWS, FirstLinks(network.oid, json.dumps(kept, separators=(",", ":"))))
 
 
 def read(call: Call, oid: int, range_id: int) -> dict[str, str] | None:

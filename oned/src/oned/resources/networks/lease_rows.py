@@ -169,7 +169,6 @@ class LeaseEditor(StoredLeases):
         """
         super().__init__(draft.call, network_id, of)
         self._draft = draft
-        self._has_rows = draft.call.has(LEASES.level)
         self._changed: dict[int, int | None] = {}
         self._read: dict[int, int | None] = {}
         self._counter = f"{CURSORS.name}/{network_id}/{of.id}"
@@ -186,10 +185,9 @@ class LeaseEditor(StoredLeases):
         """Prefetch the leases from ``start`` to ``end`` inclusive with one query, and cache
         them.
         """
-        if self._has_rows:
-            self._read |= dict.fromkeys(range(start, end + 1))
-            leases = self._call.reader.rows(*_SPAN(*self._key, start, end))
-            self._read.update(cast("list[tuple[int, int]]", leases))
+        self._read |= dict.fromkeys(range(start, end + 1))
+        leases = self._call.reader.rows(*_SPAN(*self._key, start, end))
+        self._read.update(cast("list[tuple[int, int]]", leases))
 
     def holder(self, index: int) -> int | None:
         """Return the holder of an index; None if it is free."""
@@ -213,7 +211,7 @@ class LeaseEditor(StoredLeases):
 
     def take(self, index: int, holder: int) -> None:
         """Lease an index to ``holder``, without checking that it is free."""
-        (self._changed if self._has_rows else self.range.inline)[index] = holder
+        self._changed[index] = holder
 
     def free(self, index: int) -> None:
         """Release the lease at an index, whatever its holder."""
@@ -231,9 +229,6 @@ class LeaseEditor(StoredLeases):
 
     def move_cursor(self, index: int) -> None:
         """Store ``index`` as the start of the next search for a free address."""
-        if not self._has_rows:
-            self.range.next_index = index
-            return
         self._call.ids[self._counter] = index
         # The row is deleted only with its range, and the call has read the network.
         exists = self._call.reader.rows(*_CURSOR(*self._key))
@@ -241,10 +236,9 @@ class LeaseEditor(StoredLeases):
 
     def clear(self) -> None:
         """Delete all rows of a range that is removed. The next range may get its id."""
-        if self._has_rows:
-            self._call.ids[self._counter] = 0
-            for table in (LEASES, GAPS, CURSORS, shared_leases.ROWS):
-                self._draft.clear(table, *self._key)
+        self._call.ids[self._counter] = 0
+        for table in (LEASES, GAPS, CURSORS, shared_leases.ROWS):
+            self._draft.clear(table, *self._key)
 
     def _stored(self, index: int) -> int | None:
         """Return the holder in an index's stored row, or None. The result is cached."""

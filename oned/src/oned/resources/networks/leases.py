@@ -44,8 +44,6 @@ def take(
             search is exceeded, or a restored zone still waits for the reports of its hosts.
     """
     restore_guard.require_known_leases(draft.call, network)
-    if not draft.call.has(Level.OPERATIONS):
-        _check_count(draft, network)  # they are all in the network's row
     if not any(each.has_slaac for each in network.ranges):  # these items are ignored then
         nic = {key: value for key, value in nic.items() if key not in ranges.SLAAC}
     search = _Search.of(draft, network)

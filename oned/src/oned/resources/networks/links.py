@@ -105,10 +105,7 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     template = network.template
     former = Network.load(call.reader, network.oid)
     _set_driver(network)
-    if call.has(Level.OPERATIONS):
-        vlan_ids.assign(draft, network, former, preset)
-    else:
-        _check_level(call, network)
+    vlan_ids.assign(draft, network, former, preset)
     network.bridge = _canonical({"BRIDGE": template.get("BRIDGE")}).get("BRIDGE", network.bridge)
     network.bridge = network.bridge or _default_bridge(call, network)
     template.set("BRIDGE", network.bridge)
@@ -118,15 +115,14 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     links = by_range(network)
     for link in links.values():
         check(link)
-    if call.has(Level.OPERATIONS) and not network.is_reservation:
+    if not network.is_reservation:
         offered: list[checks.Values] = [preset, *preset.vectors("AR")] if preset else []
         shared = [link for link in links.values() if _may_share_bridge(link)]
         check_mtu(call, shared, [*before.values(), *offered])
     _warn(network, links)
-    if call.has(Level.OPERATIONS):
-        if former:
-            _update_vms(draft, network, before, links)
-        vlan_ids.claim(draft, network, links.values())
+    if former:
+        _update_vms(draft, network, before, links)
+    vlan_ids.claim(draft, network, links.values())
 
 
 def _set_driver(network: Network) -> None:
@@ -157,20 +153,18 @@ def _set_filtering(
     """Give OVS_FILTERING a default in the network's template, and authorize its value.
 
     The default is the former value (``before`` has the former links), or YES if the network is new
-    to Open vSwitch and the zone level allows it. A non-administrator must keep the value in
-    ``preset``, the administrator's network template, or without one the default.
+    to Open vSwitch. A non-administrator must keep the value in ``preset``, the administrator's
+    network template, or without one the default.
     """
     template = network.template
     usual = before[WHOLE].get(OVS_FILTERING, "") if before else ""
-    if not usual and call.has(Level.SAFEGUARDS):
+    if not usual:
         links = by_range(network).values()
         is_new = not any(map(filtering.is_on_switch, before.values()))
         usual = "YES" if is_new and any(map(filtering.is_on_switch, links)) else ""
     if not template.get(OVS_FILTERING) and usual:
         template.set(OVS_FILTERING, usual)
     is_on = checks.is_yes(template, OVS_FILTERING)
-    if is_on:
-        call.require(Level.SAFEGUARDS, f"{OVS_FILTERING} = YES")
     allowed = checks.is_yes(preset or Template(), OVS_FILTERING, default=usual == "YES")
     if is_on != allowed and not call.caller.is_admin:
         raise unauthorized(
@@ -178,19 +172,6 @@ def _set_filtering(
         )
 
 
-def _check_level(call: Call, network: Network) -> None:
-    """Refuse link and filter settings that need zone level 4, if the zone is below it.
-
-    Older servers would ignore them.
-    """
-    parts: list[checks.Values] = [network.template, *(each.attributes for each in network.ranges)]
-    for values in parts:
-        try:
-            attributes.LINK.check(
-                {name: values.get(name, "") for name in (*drivers.IN_NETWORK, *filtering.FIELDS)}
-            )
-        except InvalidAttribute as error:
-            call.require(Level.OPERATIONS, str(error).removesuffix(" is not supported yet"))
 
 
 def _default_bridge(call: Call, network: Network) -> str:

@@ -44,18 +44,12 @@ def _complete(call: Call, network: Network, new: Template) -> None:
     new.remove("AR")
     if new.values("NAME") == [network.name] and "NAME" not in network.template:
         new.remove("NAME")
-    if not network.is_closed:
-        _check_closing(call, new)
     if network.is_reservation:
         for name, value in reservations.link_attributes(network.template).items():
             if name not in new:
                 new.set(name, value)
 
 
-def _check_closing(call: Call, new: Template) -> None:
-    """Refuse EXPLICIT_ACCESS = YES until all servers support it."""
-    if attributes.closes(new.get(attributes.EXPLICIT_ACCESS)):
-        call.require(CLOSED.level, f"{attributes.EXPLICIT_ACCESS} = YES")
 
 
 @UPDATED.of(Network)
@@ -174,7 +168,6 @@ def set_up(
     new.remove("NAME")
     new.remove("AR")
     checks.accept(attributes.NETWORK, new)
-    _check_closing(call, new)
     new.set("SECURITY_GROUPS", filtering.listed({0, *filtering.group_ids(new)}))
     for cluster_id in cluster_ids:
         clusters.join(draft, network, cluster_id)

@@ -60,7 +60,7 @@ def of_vm_schedules(call: Call, body: str) -> Iterator[Affected]:
     if cause := next((action.message for action in refused if action.action == BACKUP), ""):
         text = "is not backed up: its scheduled backup is refused"
         yield Affected(problems.VM_BACKUPS, "vm", vm.oid, text, cause)
-    elif call.has(FAILURES.level) and (failure := FAILURES.get(call.reader, vm.oid)):
+    elif failure := FAILURES.get(call.reader, vm.oid):
         is_planned = vm.backups.job >= 0 or any(action.action == BACKUP for action in pending)
         if is_planned or (failure.attempts > 1 and vm.template.get("ERROR")):
             last = f"{failure.attempts} backups" if failure.attempts > 1 else "backup"

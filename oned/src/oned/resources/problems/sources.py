@@ -34,6 +34,14 @@ _AMONG = "IN (SELECT value FROM json_each(?1))"
 _STUCK = f"SELECT host_id FROM {MOVERS.name} WHERE host_id {_AMONG} AND reason != ''"
 _UNFILTERED = f"SELECT host_id FROM {ERRORS.name} WHERE host_id {_AMONG}"
 _VM_CODES = ", ".join(sorted(str(state.value) for state in {*guests.FAILED_STATES, State.PENDING}))
+_FAILED_OR_PENDING = (
+    f"SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE oid {_AMONG}"
+    f" AND (+state, +lcm_state) IN (VALUES {_VM_CODES})"
+)
+_MISSED = (
+    f"SELECT vm FROM {SCHEDULES.name} WHERE vm {_AMONG} AND message != ''"
+    f" UNION ALL SELECT vm FROM {FAILURES.name} WHERE vm {_AMONG}"
+)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -43,51 +51,34 @@ class Source:
     Attributes:
         read: returns what is kept of an object, given its stored XML.
         parts: further tables that ``read`` uses, each with its column for the object's ID.
-        suspects: queries that narrow a list of IDs to those worth reading, by the zone level that
-            each needs. Without any, all are read.
+        suspects: a query that narrows a list of IDs to those worth reading. Without one, all are.
     """
 
     kind: Kind
     read: Callable[[Call, str], Iterable[Fact]]
     parts: Mapping[str, str] = field(default_factory=dict)
-    suspects: Mapping[int, str] = field(default_factory=dict)
+    suspects: str = ""
 
     def narrow(self, call: Call, ids: list[int]) -> set[int]:
         """Return those ``ids`` whose objects may have a problem, and so must be read.
 
-        The source's SQL filters select them. A source without filters returns all.
+        The source's query selects them. A source without one returns all.
         """
         if not self.suspects:
             return set(ids)
-        queries = [sql for level, sql in self.suspects.items() if call.has(level)]
-        return {int(oid or 0) for sql in queries for (oid,) in call.reader.rows(sql, (str(ids),))}
+        return {int(oid or 0) for (oid,) in call.reader.rows(self.suspects, (str(ids),))}
 
 
 ALL = (
     Source(Host.KIND, hardware.read_host),
-    Source(Host.KIND, hardware.of_maintenance, {MOVERS.name: "host_id"}, {MOVERS.level: _STUCK}),
-    Source(Host.KIND, hardware.of_firewall, {ERRORS.name: "host_id"}, {ERRORS.level: _UNFILTERED}),
+    Source(Host.KIND, hardware.of_maintenance, {MOVERS.name: "host_id"}, _STUCK),
+    Source(Host.KIND, hardware.of_firewall, {ERRORS.name: "host_id"}, _UNFILTERED),
     Source(Datastore.KIND, hardware.read_datastore),
     Source(Network.KIND, guests.of_network, {LEASES.name: "network_id"}),
     Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),
     Source(images.Image.KIND, guests.of_image),
-    Source(
-        Vm.KIND,
-        guests.of_vm_state,
-        suspects={
-            Level.VMS: f"SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE oid {_AMONG}"
-            f" AND (+state, +lcm_state) IN (VALUES {_VM_CODES})"
-        },
-    ),
-    Source(
-        Vm.KIND,
-        guests.of_vm_schedules,
-        {SCHEDULES.name: "vm", FAILURES.name: "vm"},
-        {
-            SCHEDULES.level: f"SELECT vm FROM {SCHEDULES.name} WHERE vm {_AMONG} AND message != ''",
-            FAILURES.level: f"SELECT vm FROM {FAILURES.name} WHERE vm {_AMONG}",
-        },
-    ),
+    Source(Vm.KIND, guests.of_vm_state, suspects=_FAILED_OR_PENDING),
+    Source(Vm.KIND, guests.of_vm_schedules, {SCHEDULES.name: "vm", FAILURES.name: "vm"}, _MISSED),
 )
 
 

@@ -81,7 +81,7 @@ def _keep_holder(draft: Draft, host: Host) -> None:
     """
     call = draft.call
     name = call.view(Host, host.oid).name
-    for row in LOCKS.find(call.reader) if call.has(LOCKS.level) else ():
+    for row in LOCKS.find(call.reader):
         if any(it.host == name for it in holders(call, row.name)):
             raise transient(
                 f"Host [{host.oid}] may be changing volume group {row.name}. Try again, or if the"

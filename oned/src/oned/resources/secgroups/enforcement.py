@@ -111,9 +111,8 @@ def build(
         for network_id in group.network_ids:
             ruleset["networks"][str(network_id)] = (yield from compiler.network(network_id)).ranges
     yield from _drop_detached(call, host_id, ports)
-    withheld = WITHHELD if call.has(Level.SAFEGUARDS) else 0
     unconfirmed = [
-        row._replace(is_confirmed=LOADED if row.vm in admitted else withheld)
+        row._replace(is_confirmed=LOADED if row.vm in admitted else WITHHELD)
         for row in port_rows
         if row.vm not in admitted or row.is_confirmed != LOADED
     ]

@@ -47,7 +47,7 @@ class Settings(NamedTuple):
 def settings(template: Template) -> Settings:
     """Read ONE_DRS from a cluster's template, with defaults for missing or invalid values.
 
-    Earlier releases stored the values without validation.
+    A stored template may have values that were never validated.
     """
     drs = template.vector("ONE_DRS") or Vector()
     limits = [_LIMIT.read(drs.get(name, ""), -1) for name in _LIMITS]
@@ -96,7 +96,7 @@ ACTIONS = Table("plan_actions", Action, key=2, level=Level.OPERATIONS, shared=Fa
 
 def show(call: Call, oid: int, body: str) -> str:
     """Return a cluster's XML with its PLAN element, or unchanged if no plan has been computed."""
-    plan = PLANS.get(call.reader, oid) if call.has(PLANS.level) else None
+    plan = PLANS.get(call.reader, oid)
     if plan is None or plan.state == REQUESTED:
         return body
     actions = "".join([it.to_xml() for it in ACTIONS.find(call.reader, cluster_id=oid)])
@@ -106,7 +106,6 @@ def show(call: Call, oid: int, body: str) -> str:
 
 def delete(draft: Draft, oid: int) -> None:
     """Delete a cluster's plan, if it has one. Migrations that have begun continue."""
-    if draft.call.has(PLANS.level):
-        draft.delete(PLANS, oid)
-        for action in draft.find(ACTIONS, cluster_id=oid):
-            draft.delete(ACTIONS, oid, action.id)
+    draft.delete(PLANS, oid)
+    for action in draft.find(ACTIONS, cluster_id=oid):
+        draft.delete(ACTIONS, oid, action.id)

@@ -127,10 +127,3 @@ def is_for_pinned_vms(host: Template, cluster: Template) -> bool:
     return _POLICY.read(host.get("PIN_POLICY") or cluster.get("PIN_POLICY"), "") == "PINNED"
 
 
-def check_level(call: Call, new: Template, old: Template) -> None:
-    """Raise ``Failure`` if ``new`` newly sets PIN_POLICY to PINNED before all servers support it.
-
-    That needs version 4 of the zone's stored formats (its level). ``old`` is the former template.
-    """
-    if is_for_pinned_vms(new, Template()) and not is_for_pinned_vms(old, Template()):
-        call.require(Level.OPERATIONS, "PIN_POLICY")

@@ -1,8 +1,4 @@
-"""Declares and validates the attributes that configure fencing and the restart of VMs.
-
-The checks compare a ``new`` template with the ``old`` one. Below level 4, some servers may ignore
-HA_POLICY, HA_BLOCKLIST and FENCE_AGENT.
-"""
+"""Declares and validates the attributes that configure fencing and the restart of VMs."""
 
 import re
 from collections.abc import Mapping
@@ -49,44 +45,25 @@ DEVICE: Fields = {
 """The attributes of a host that describe its fence device."""
 
 
-def check_level(call: Call, new: Template, old: Template) -> None:
-    """Raise ``Failure`` if ``new`` sets HA_POLICY, HA_BLOCKLIST or FENCE_AGENT below level 4.
 
-    Unchanged values pass, and so do invalid values of the first two, which have no effect.
+
+def check_cluster(new: Template, old: Template) -> None:
+    """Raise ``Failure`` if a cluster's ``new`` template sets FENCE_PASSWORD.
+
+    Only a changed value counts. A cluster would store the password unencrypted.
     """
-    for name in (*POLICY, "FENCE_AGENT"):
-        is_label = name in POLICY and POLICY[name].read(new.get(name), None) is None
-        if not is_label and new.get(name) not in ("", old.get(name)):
-            call.require(Level.OPERATIONS, name)
-
-
-def check_cluster(call: Call, new: Template, old: Template) -> None:
-    """Raise ``Failure`` if a cluster's template sets FENCE_PASSWORD, or HA attributes below level
-    4.
-
-    Only changed values count. A cluster would store the password unencrypted.
-    """
-    check_level(call, new, old)
     if new.get("FENCE_PASSWORD") not in ("", old.get("FENCE_PASSWORD")):
         raise internal_error("FENCE_PASSWORD belongs to a host, not to a cluster")
 
 
-def check_host(call: Call, new: Template, old: Template) -> None:
-    """Validate a host's HA attributes, and its fence device if it has a FENCE_AGENT.
+def check_host(new: Template) -> None:
+    """Validate a host's fence device, if its ``new`` template has a FENCE_AGENT.
 
     Raises:
-        Failure: the zone's level is too low for a changed attribute, FENCE_PASSWORD would be stored
-            unencrypted, or FENCE_OPTIONS has too many, unsafe or malformed items.
+        Failure: FENCE_OPTIONS has too many, unsafe or malformed items.
     """
-    check_level(call, new, old)
     if not new.get("FENCE_AGENT"):
         return
-    is_listed = "FENCE_PASSWORD" in call.config.encrypted_attributes.get("HOST", ())
-    if new.get("FENCE_PASSWORD") and not (is_listed or call.has(Level.SHARED_FAULTS)):
-        raise internal_error(
-            "FENCE_PASSWORD would be stored in clear text. Add it to HOST_ENCRYPTED_ATTR in"
-            " oned.conf"
-        )
     options = dict(new.vector("FENCE_OPTIONS") or {})
     if len(options) > _OPTIONS_MAX:
         raise internal_error(f"FENCE_OPTIONS has more than {_OPTIONS_MAX} items")

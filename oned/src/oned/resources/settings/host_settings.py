@@ -41,7 +41,7 @@ class Reserved(types.Type[Reservation]):
         """Return how much of the capacity ``total`` the setting ``text`` reserves, or 0 if invalid.
 
         ``text`` is a percentage or an absolute amount. Fractions and values above 100% are
-        accepted, because earlier releases stored them.
+        accepted, because a stored template may have them.
         """
         word = types.bare(text)
         stored = Reservation(_STORED.read(word.removesuffix("%"), 0), word.endswith("%"))

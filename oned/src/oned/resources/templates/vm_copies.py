@@ -85,7 +85,7 @@ def _for_caller(call: Call, vm: Vm, template: Template) -> Template:
 def _is_trusted(vm: Vm, template: Template) -> bool:
     """Return True if a template made from ``vm`` counts as written by an administrator.
 
-    It does not if it names paths on hosts, and the VM was imported or created by an older release,
+    It does not if it names paths on hosts, and the VM was imported or has no HARDWARE_VERSION,
     unless oneadmin owns the VM. OpenNebula lets any user name a kernel on the host.
     """
     is_checked = vm.uid == ONEADMIN or not (hardware.is_legacy(vm) or hardware.is_imported(vm))

@@ -86,7 +86,7 @@ def _scan(call: Call, name: str) -> str:
     """Return ``HOST_SCAN`` XML. Refuse if the leader cannot reach the machine ``name``.
 
     Its STATE is NEW if the zone has no key for the name, KNOWN if it has the offered one, and
-    otherwise CHANGED. CAN_STORE says whether the zone's level allows ``one.host.trust``.
+    otherwise CHANGED. CAN_STORE is always 1: it tells clients that they may call ``one.host.trust``.
     """
     _authorize(call)
     name = name and _valid(name)
@@ -98,7 +98,7 @@ def _scan(call: Call, name: str) -> str:
             "KEY": scan["offered"],
             "FINGERPRINT": ssh_keys.fingerprint(scan["offered"]),
             "STATE": "KNOWN" if scan["offered"] in known else "CHANGED" if known else "NEW",
-            "CAN_STORE": int(call.has(HOST_KEYS.level)),
+            "CAN_STORE": 1,
         }
     return xml.record("HOST_SCAN", fields)
 
@@ -198,7 +198,7 @@ def _valid(name: str) -> str:
 
 def _stored(call: Call, name: str) -> str:
     """Return a machine's stored host key, or ""."""
-    row = HOST_KEYS.get(call.reader, name) if call.has(HOST_KEYS.level) else None
+    row = HOST_KEYS.get(call.reader, name)
     return row.body if row else ""
 
 

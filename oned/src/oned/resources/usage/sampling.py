@@ -18,10 +18,9 @@ _LOAD_MAX = 2**31
 _SHORTEST_MS = 500
 """CPU time is too coarse to give a load over less time than this."""
 
-# Below level 4, a VM has no placement row.
-_GUESTS = """SELECT oid, coalesce(cpu, 0), coalesce(memory_kb, 0)
-FROM vm_pool INDEXED BY vm_pool_access LEFT JOIN placements ON vm = oid AND role = ?
-WHERE oid IN (SELECT value FROM json_each(?)) AND state = ? AND coalesce(host_id = ?, 1)"""
+_GUESTS = """SELECT oid, cpu, memory_kb
+FROM vm_pool INDEXED BY vm_pool_access CROSS JOIN placements ON vm = oid AND role = ?
+WHERE oid IN (SELECT value FROM json_each(?)) AND state = ? AND host_id = ?"""
 
 
 def take(call: Call, host: Host, report: Report) -> list[Sample]:

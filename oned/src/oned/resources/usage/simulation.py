@@ -128,7 +128,7 @@ def _system_space(call: Call, datastore: Datastore) -> Space:
     disks of deployed VMs are added to its total, and are not counted at all if it has a LIMIT_MB.
     """
     used_mb = 0
-    if call.has(LEDGER.level) and LIMIT.read(datastore.template.get("LIMIT_MB"), -1) < 0:
+    if LIMIT.read(datastore.template.get("LIMIT_MB"), -1) < 0:
         sums = call.reader.rows(_SHARED_DISKS, (OPEN_SCALE, Role.HOME.value, datastore.oid))
         used_mb = int(sums[0][0] or 0)
     free_mb = simulated_space.SIZE_MB

@@ -159,7 +159,7 @@ def _handles(record: Record, fields: dict[str, Any]) -> list[tasks.Handle]:
     """Return the handles of a record's tasks.
 
     ``UNTRACKED`` replaces those on objects that are not in the redacted ``fields``, and those that
-    a record from a lower zone level may lack.
+    a record without its changes may lack.
     """
     details = records.DECODER.decode(record.details)
     visible = {(subject["type"], subject["id"]) for subject in fields["objects"]}

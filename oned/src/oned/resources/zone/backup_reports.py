@@ -30,8 +30,6 @@ def _report_backup(call: Call, oid: int, deadline: str, failed: bool) -> int:
     if oid != call.zone_id:
         raise action_error("Backups have to be reported through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
-    if levels.of(call.reader) < Level.SHARED_FAULTS:
-        raise level_too_low("Reporting backups", call.servers.lagging(Level.SHARED_FAULTS))
     report = backup_report.BackupReport(_parse_deadline(deadline) if deadline else 0, failed)
     with Draft(call) as draft:
         draft.put(attributes.ROWS, backup_report.attribute(call.reader, report))

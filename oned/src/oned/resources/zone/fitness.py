@@ -120,7 +120,7 @@ def choose_leader(call: Call, leader: Member | None, despite: str) -> None:
             stays only if it is for the same server.
 
     Raises:
-        Failure: ``leader`` is None, an impairment is unknown, or the zone's level is too low.
+        Failure: ``leader`` is None, or an impairment is unknown.
     """
     if leader is None:
         raise action_error("This server is being removed from its zone")
@@ -131,8 +131,6 @@ def choose_leader(call: Call, leader: Member | None, despite: str) -> None:
             f" {', '.join(impairments.ALL)}, or {choice.EVERYTHING}"
         )
     if accepted:
-        if levels.of(call.reader) < Level.FITNESS:
-            raise level_too_low("Keeping a leader", call.servers.lagging(Level.FITNESS))
         with Draft(call) as draft:
             draft.put(
                 attributes.ROWS, kept_leader.attribute(call.reader, leader.server_id, accepted)

@@ -94,10 +94,10 @@ def _has_only_records(call: Call) -> bool:
     """Return True if no attribute was ever encrypted, but VM backups may depend on the old key.
 
     A VM's backup contains a record that is protected with that key. So this is assumed if the zone
-    has ever had a VM, and its storage format is new enough for such records.
+    has ever had a VM.
     """
     has_had_vms = counters.last_oid(call.reader, Vm.KIND.table) >= 0
-    return has_had_vms and call.has(Level.SHARED_FAULTS) and sealing.is_zones_key(call.reader, None)
+    return has_had_vms and sealing.is_zones_key(call.reader, None)
 
 
 def _parse(old_key: str) -> AttributeCipher:

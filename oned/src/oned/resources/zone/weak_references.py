@@ -84,8 +84,7 @@ def _by_id(
     referenced: dict[tuple[str, ObjectType], set[int]] = {}
     for path, kind in named.items():
         for text in objects.path_in(model.KIND.type, path).texts(body)[:_VALUES_MAX]:
-            # A network from level 3 names the default security group, which comes with level 4.
-            if _LIST.fullmatch(text) and call.has(kind.level):
+            if _LIST.fullmatch(text):
                 key = path.rpartition("/")[2], kind.type
                 referenced.setdefault(key, set()).update(map(int, _ID.findall(text)))
     for (name, object_type), numbers in referenced.items():

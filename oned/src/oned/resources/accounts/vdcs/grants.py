@@ -111,17 +111,10 @@ def forget(draft: Draft, gids: Iterable[int], kind: ObjectType, member: Member) 
 
 
 def welcome(draft: Draft, gid: int) -> None:
-    """Add a new group to the default VDC, and give it that VDC's ACL rules.
-
-    If the zone's level (the version of its stored formats) has no VDCs yet, the group gets only the
-    rules. Below ``Level.VMS`` it gets nothing until the level is raised.
-    """
-    if draft.call.has(Vdc.KIND.level):
-        vdc = draft.edit(Vdc, DEFAULT)
-        vdc.groups.add(gid)
-        update(draft, vdc, [gid])
-    elif draft.call.has(Level.VMS):  # otherwise it gets its rules when the level is raised
-        acls.add_missing(draft, group_rules(draft.call.config, gid))
+    """Add a new group to the default VDC, and give it that VDC's ACL rules."""
+    vdc = draft.edit(Vdc, DEFAULT)
+    vdc.groups.add(gid)
+    update(draft, vdc, [gid])
 
 
 def _default() -> Vdc:

@@ -224,11 +224,10 @@ def _check_size(vdc: Vdc) -> None:
 @DELETED.of(Group)
 def _remove_group(draft: Draft, group: Group) -> None:
     """Remove a deleted group from all VDCs, with its grants. Its deletion removes the rules."""
-    if draft.call.has(Vdc.KIND.level):
-        for (oid,) in draft.call.reader.rows(*_ALL()):
-            draft.delete(REFERENCES, grants.GROUPS, oid, group.oid)
-        for grant in draft.find(grants.GRANTS, group_id=group.oid):
-            draft.delete(grants.GRANTS, *grant[:-1])
+    for (oid,) in draft.call.reader.rows(*_ALL()):
+        draft.delete(REFERENCES, grants.GROUPS, oid, group.oid)
+    for grant in draft.find(grants.GRANTS, group_id=group.oid):
+        draft.delete(grants.GRANTS, *grant[:-1])
 
 
 def _remove_member(draft: Draft, deleted: PoolObject) -> None:

@@ -26,11 +26,9 @@ def begin(draft: Draft) -> None:
     """Hold the backups of each datastore with real backup files, until it is surveyed.
 
     Also deletes the results of an earlier survey, cancels running backups, and queues again those
-    that had not stored their data. Does nothing if the zone's level has no backups.
+    that had not stored their data.
     """
     reader = draft.call.reader
-    if not draft.call.has(queue.BACKUPS.level):
-        return
     for difference in rows.differences(reader):
         rows.delete(draft, difference)
     _requeue_running(draft)

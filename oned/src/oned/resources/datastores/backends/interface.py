@@ -96,7 +96,6 @@ class Backend(ABC):
         name: its key in ``stores`` of the host's half.
         title: names it in messages.
         tm_mads: the values of TM_MAD that select it.
-        level: the zone level from which it can hold the volumes of VMs.
         shares_volumes: all hosts reach its volumes. They count against the datastore instead of
             a host, any host can work on them, and images that need no clone are used in place.
         shares_directories: all hosts see the same directory of a VM, with its memory and firmware.
@@ -133,7 +132,6 @@ class Backend(ABC):
     tm_mads: tuple[str, ...]
     ds_mad: str
     disk_type: DiskType
-    level: Level
     shares_volumes: bool
     shares_directories: bool = False
     can_migrate: bool = False

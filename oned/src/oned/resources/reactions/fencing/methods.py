@@ -84,8 +84,6 @@ def _refuse_rename(draft: Draft, host: Host) -> None:
 def _availability(call: Call, oid: int) -> str:
     """Handle ``one.cluster.ha``: return as XML whether a cluster can lose any one host."""
     call.load_authorized(Cluster, oid, Right.USE)
-    if not call.has(fences.FENCES.level):
-        return "<HA/>"
     return call.sliced(("ha", oid), partial(_describe, oid))
 
 

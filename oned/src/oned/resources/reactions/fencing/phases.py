@@ -55,7 +55,7 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
     """
     host = Host.load(call.reader, host_id)
     fence = fences.load(call.reader, host_id)
-    if host is None or not call.has(FENCES.level):
+    if host is None:
         return
     may_fence = (
         contact.may_fence and host.state != OFFLINE and not takeover.is_reported(call.reader)
@@ -90,7 +90,7 @@ def is_to_be_fenced(call: Call, host_id: int) -> bool:
     """
     host = Host.load(call.reader, host_id)
     fence = fences.load(call.reader, host_id)
-    if host is None or not call.has(FENCES.level):
+    if host is None:
         return False
     if fence is None or fence.is_returning:
         return _is_worth_fencing(call, host)

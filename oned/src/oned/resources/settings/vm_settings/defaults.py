@@ -57,11 +57,11 @@ _LABELS = VECTORS.keys() - {"CPU_MODEL"}
 """A plain value under these names, such as OS = debian, describes the host."""
 
 
-def check(call: Call, holder: PoolObject, old: Template) -> None:
+def check(holder: PoolObject, old: Template) -> None:
     """Add warnings about invalid or ineffective VM defaults to the template of ``holder``.
 
     Raises:
-        Failure: the update from ``old`` sets I/O limits that conflict, or need a higher zone level.
+        Failure: the update from ``old`` sets I/O limits that conflict.
     """
     template = holder.template
     defaults = Template.stored(
@@ -73,8 +73,6 @@ def check(call: Call, holder: PoolObject, old: Template) -> None:
     if (disk := defaults.vector("DISK")) and disk != old.vector("DISK"):
         with checks.within("DISK"):
             io_limits.check(disk)
-            if io_limits.read(disk):
-                call.require(Level.OPERATIONS, "A default I/O limit")
     if mode := bare(template.get("EVC_MODE")):
         if holder.KIND.root != "CLUSTER":
             checks.warn(template, "EVC_MODE has an effect only in a cluster.")
@@ -88,19 +86,17 @@ def check(call: Call, holder: PoolObject, old: Template) -> None:
         known = (*items, *_REFUSED.get(name, ()))
         if unknown := sorted(checks.given(defaults.vector(name), without=known)):
             checks.warn(template, f"{name} has no effect with {', '.join(unknown):.200}.")
-    if not call.has(Level.OPERATIONS) and any(name in defaults for name in (*_LABELS, "RAW")):
-        checks.warn(template, "Defaults for VMs have no effect until the zone's upgrade is done.")
 
 
 def check_delegated(call: Call, holder: PoolObject, old: Template) -> None:
     """Validate the VM defaults of a cluster or zone, and add warnings to its template.
 
     Raises:
-        Failure: new I/O limits conflict or are not supported yet, or a non-administrator has
-            changed EMULATOR, RAW or SPICE_OPTIONS from ``old``. The right to update a cluster or
-            zone must give no access to hosts.
+        Failure: new I/O limits conflict, or a non-administrator has changed EMULATOR, RAW or
+            SPICE_OPTIONS from ``old``. The right to update a cluster or zone must give no access to
+            hosts.
     """
     for name in _PRIVILEGED:
         if holder.template.values(name) != old.values(name) and not call.caller.is_admin:
             raise internal_error(f"Only the group oneadmin may change {name}")
-    check(call, holder, old)
+    check(holder, old)

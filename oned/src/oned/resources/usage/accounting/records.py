@@ -52,11 +52,6 @@ def register(registry: Registry) -> None:
     )
 
 
-def require_complete(call: Call) -> None:
-    """Refuse a call until the data migration has added all older records to the accounting."""
-    if not tracking.DATA_MIGRATION.is_done(call):
-        name = tracking.DATA_MIGRATION.name
-        raise action_error(f"Accounting is available once the data migration {name} is complete")
 
 
 def first_time(call: Call) -> int:
@@ -73,7 +68,6 @@ class Selection:
 
     def __init__(self, call: Call, flag: int) -> None:
         """Prepare the SQL conditions for the ownership filter ``flag`` and the caller's rights."""
-        require_complete(call)
         self._reader = call.reader
         self._now = call.now
         self._leaps = Leaps(call)

@@ -105,7 +105,6 @@ def _calculate(call: Call, *period: int) -> str:
         raise unauthorized(call.caller.uid, "Action reserved for group 0 only")
     wanted = _months(*period)
     settings = call.config.usage
-    records.require_complete(call)
     cost = settings.default_cost
     terms = f"{cost.cpu:f}", f"{cost.memory:f}", f"{cost.disk:f}", int(settings.only_running)
     with Draft(call) as draft:

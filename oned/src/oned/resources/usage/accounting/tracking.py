@@ -28,11 +28,11 @@ def _track(draft: Draft, vm: Vm) -> None:
     """Open, update or close the ledger row of a VM's current history record.
 
     If the VM's owner or size has changed, it gets a new history record first, unless the current
-    one has ended or began in this second. Does nothing until all servers support the ledger.
+    one has ended or began in this second.
     """
     call = draft.call
     record = vm.record
-    if record is None or not call.has(LEDGER.level):
+    if record is None:
         return
     if record.etime:
         ledger.close(draft, record)

@@ -102,8 +102,6 @@ def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
     if report := takeover.read(call.reader):
         return _overrule(call, report, check_only=check_only)
     state = activation.read(call.reader)
-    if not call.has(Level.OPERATIONS):  # too old to be an import
-        return _answer(Phase.ACTIVE, Verdict())
     if state and state.phase is Phase.INACTIVE:
         return _begin(call, state, parsed, check_only=check_only)
     status = _status(call)

@@ -39,11 +39,8 @@ class _Reencryption(DataMigration):
 
 
 def begin(draft: Draft) -> None:
-    """Start the migrations from their first rows, or warn that they await the zone's upgrade."""
+    """Start the migrations from their first rows."""
     call = draft.call
-    if not call.has(LEVEL):
-        call.warn(f"Stored values are encrypted again once the zone has level {int(LEVEL)}.")
-        return
     for name, migration in sorted(DECLARED.items()):
         if name.startswith(PREFIX):
             # A table that is empty now may get a row from a change that is still in flight.

@@ -247,10 +247,8 @@ KINDS = {
 def purge(call: Call, kind: str, period: Period, first: int, last: int = counters.OID_MAX) -> Batch:
     """Delete one batch of old data, from the key ``first`` on, and commit. This is idempotent.
 
-    ``kind`` is "done" (terminated VMs), "history", "history-by-creation" or "accounting". Raises
-    ``Failure`` while the data migration that builds the accounting rows is unfinished.
+    ``kind`` is "done" (terminated VMs), "history", "history-by-creation" or "accounting".
     """
-    records.require_complete(call)  # That data migration reads the history.
     with Draft(call) as draft:
         return KINDS[kind](draft, period, first, last)
 

@@ -99,7 +99,7 @@ def _reclaim(draft: Draft, group: Sequence[Difference], *, is_forced: bool) -> l
             own = _book(Intake(draft, record), member, former)
         else:
             own = ["it ends in the database; nothing is deleted on any host"]
-            if former and not member.is_terminated and draft.call.has(Level.MAINTENANCE):
+            if former and not member.is_terminated:
                 comparison.PRESUMED.put(draft, member.vm, value=True)
                 own.append("if it is on a host that the zone lacks, add that, and reclaim again")
         prefix = "" if member is group[0] else f"together with VM {member.vm}: "
@@ -129,8 +129,7 @@ def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
             spec.release(draft, vm, damaged=False)
         run.book([])
         run.orders.clear()
-    if draft.call.has(uuids.UUIDS.level):
-        draft.delete(uuids.UUIDS, oid)
+    draft.delete(uuids.UUIDS, oid)
     return vm
 
 

@@ -64,7 +64,7 @@ def _claim_uuid(intake: Intake) -> None:
     """Register the VM's UUID. Add an obstacle if it is new for this VM, and another VM has it."""
     vm = intake.vm
     uuid = hardware.section(vm, "OS").get("UUID", "").lower()
-    if uuid and intake.call.has(uuids.UUIDS.level):
+    if uuid:
         stored = uuids.UUIDS.get(intake.call.reader, vm.oid)
         is_new = stored is None or stored.uuid != uuid  # Imported VMs may share one.
         for other in intake.draft.find(uuids.UUIDS, uuid=uuid) if is_new else ():

@@ -101,13 +101,12 @@ def _waits(call: Call, backups: Iterable[chains.ChainDifference]) -> list[str]:
 
 
 def _check(call: Call, oid: int, vm_id: int, mode: str) -> None:
-    """Raise ``Failure`` unless the caller, the arguments and the zone's level allow the call."""
+    """Raise ``Failure`` unless the caller and the arguments allow the call."""
     authorize(call, oid)
     if vm_id < 0:
         raise wrong_parameter("vm_id must be the ID of a VM: see one.zone.differences")
     if mode not in ("", _FORCE, _DISMISS):
         raise wrong_parameter(f'mode must be empty, "{_FORCE}" or "{_DISMISS}"')
-    call.require(Level.OPERATIONS, "Reclaiming VMs")
 
 
 def _dismiss(call: Call, vm_id: int, difference: Difference | None, *, check_only: bool) -> str:

@@ -39,9 +39,8 @@ def marked(
 
     They also delete any host's report that another zone has taken over. ``reader`` must still list
     the original's servers. With ``inactive``, the copy never activates itself. A zone that was
-    imported from OpenNebula and is not active yet gets no statements. The row is written in every
-    version of the storage format: older servers ignore it. Without ``asks_servers``, only the hosts
-    will be asked. ``moved_from`` is where a database stood that has only moved.
+    imported from OpenNebula and is not active yet gets no statements. Without ``asks_servers``,
+    only the hosts will be asked. ``moved_from`` is where a database stood that has only moved.
     """
     zone = Zone.load(reader, membership.zone_id(reader))
     if zone is None or activation.is_inactive_import(reader):
@@ -143,8 +142,7 @@ def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
 def _keep_inactive(draft: Draft, copy: Copy, signs: list[str], reason_code: str = "") -> None:
     """Store the copy as inactive because of ``signs``, and delete any report of a takeover."""
     draft.delete(attributes.ROWS, takeover.NAME)
-    code = reason_code if draft.call.has(reason_codes.LEVEL) else UNSET
-    inactive = replace(copy, phase=Phase.INACTIVE, reason=summary(signs), reason_code=code)
+    inactive = replace(copy, phase=Phase.INACTIVE, reason=summary(signs), reason_code=reason_code)
     if reason_code == reason_codes.ReasonCode.TAKEN_OVER:  # That is a successor, not an original.
         inactive = replace(inactive, moved_from=UNSET)
     draft.put(attributes.ROWS, inactive.row())

@@ -94,7 +94,7 @@ def _sources(call: Call) -> Iterator[str]:
 
 def _backup_datastores(call: Call) -> dict[str, chains.Awaited]:
     """Return the backup datastores that have not been compared yet, by name."""
-    surveys = chains.awaited(call.reader) if call.has(Level.VMS) else []
+    surveys = chains.awaited(call.reader)
     return {call.view(Datastore, survey.datastore).name: survey for survey in surveys}
 
 

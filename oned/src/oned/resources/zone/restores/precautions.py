@@ -91,7 +91,7 @@ def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
     last_ids = dict(future.counters)
     # An imported zone has done nothing on its hosts yet.
     imported = activation.read(reader)
-    if draft.call.has(Level.VMS) and (not imported or imported.phase is activation.Phase.ACTIVE):
+    if not imported or imported.phase is activation.Phase.ACTIVE:
         chains.begin(draft)
         _skip_overdue(draft, findings)
         _invalidate_fences(draft)

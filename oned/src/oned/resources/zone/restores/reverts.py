@@ -32,7 +32,6 @@ from oned.resources.zone.restores import baseline, copies, original, precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.testimony import HostToken, Testimony
 
-LEVEL = Level.SHARED_FAULTS
 NAME = "COLD_START"
 
 _MARK = re.compile(r"([0-9a-f.]+):([0-9]{1,19}):([0-9a-f]*)")

@@ -22,7 +22,6 @@ from oned.resources.hosts.model import Host
 from oned.resources.vms.records import envelope
 from oned.resources.zone.restores import baseline, former_ids, sources
 
-LEVEL = Level.MAINTENANCE
 
 _PREFIX = "hosts-"
 

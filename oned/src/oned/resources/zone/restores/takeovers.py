@@ -25,15 +25,14 @@ _HISTORY = re.compile(r"[0-9a-f.]+")
 def note_refusal(call: Call, host: str, successor: Successor) -> None:
     """Store a host's report of a takeover, or make the zone inactive if the report is confirmed.
 
-    A report is confirmed if another host has made one too, or if ``host`` is the only host. The
-    zone also becomes inactive if its storage format is too old to store reports. ``successor`` is
-    the part of the host's message with the successor's history ID and URL.
+    A report is confirmed if another host has made one too, or if ``host`` is the only host.
+    ``successor`` is the part of the host's message with the successor's history ID and URL.
     """
     details = f", history {successor['history']} at {successor['endpoint']}"
     text = xml.printable(f"host {host} {activation.SUCCESSOR}{details[:_TEXT_MAX]}")
     known = takeover.read(call.reader)
     is_alone = not known and set(original.hosts(call)) <= {host}
-    if is_alone or (known and known.host != host) or not call.has(takeover.LEVEL):
+    if is_alone or (known and known.host != host):
         copies.note_answer(call, host, [text], ReasonCode.TAKEN_OVER)
     elif not known or known.text != text:
         report = Word(host, text)

@@ -12,7 +12,7 @@ import msgspec
 # An agent is a `python3 -ES` in its version's directory. It outlives its leader by a minute, or by
 # the rest of its orders. But a leader pings every three seconds, or else when SIGWINCH has made the
 # agent ask for it, so the kernel knows whether it is there. If ss cannot tell, the agent counts as
-# connected. The agents of earlier releases ignore that signal.
+# connected.
 SCRIPT = r"""
 cat ~/journal/token.json; echo
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"

@@ -100,7 +100,6 @@ def _hand_over(call: Call, oid: int) -> int:
             )
         return int(not archive["is_behind"])
     activation.require_active(call.reader)
-    call.require(Level.SAFEGUARDS, "A handover")
     if call.config.archive is None:
         raise action_error(f"Nothing was changed: a standby needs {_ARCHIVE_SETTING.fit(here())}")
     if error := ask_archive(call)["error"]:

@@ -142,7 +142,6 @@ CEPH = CephBackend(
     tm_mads=("ceph",),
     ds_mad="ceph",
     disk_type=DISK_TYPE,
-    level=Level.OPERATIONS,
     shares_volumes=True,
     can_snapshot=True,
     can_resize_live=True,
