@@ -16,7 +16,6 @@ from oned.console.views.base import Json
 from oned.model.accounts import second_factors as factors
 from oned.model.accounts.users import NEVER
 from oned.model.calls.failures import Code, Failure
-from oned.resources.accounts import revocations
 from oned.resources.accounts.second_factors import ATTEMPTS, Verdict
 
 CHALLENGE_SECONDS = 600
@@ -133,7 +132,7 @@ class SecondFactors:
         """
         services = self._services
         verdict = Verdict(await viewer.write("one.user.checkcode", code))
-        is_shared = services.membership.epoch and revocations.are_recorded(services.database.reader)
+        is_shared = services.membership.epoch is not None
         if verdict is Verdict.RECOVERY_CODE or (verdict is Verdict.RIGHT and is_shared):
             try:
                 return Verdict(await viewer.write("one.user.spendcode", code))

@@ -86,7 +86,6 @@ class SignOn:
         """Start an attempt: respond with the provider's login URL, and set the browser's cookie."""
         services = self._services
         sources = self._services.sources
-        self._api.dispatcher.changes.read(provider_users.check_level)
         # The attempts of a browser's tabs share the cookie.
         browser = request.cookies.get(COOKIE, "")
         browser = browser if _BROWSER.fullmatch(browser) else sources.token(16)

@@ -80,7 +80,7 @@ class Witnesses:
         read.
         """
         with suppress(StorageError):  # the store has reported it
-            if self._node and self.changes.services.zone.value.level >= reverts.LEVEL:
+            if self._node:
                 return str(reverts.Mark(self.start.history, self._node.core.applied, self.start.id))
         return ""
 

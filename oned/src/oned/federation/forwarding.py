@@ -136,10 +136,8 @@ class Forwarding:
         return response
 
     def _may_deny(self) -> bool:
-        """Return True if this zone is active, and all servers and zones support denials."""
-        services = self._services
-        is_active = services.phase is activation.Phase.ACTIVE
-        return is_active and revocations.are_recorded(services.database.reader)
+        """Return True if this zone is active."""
+        return self._services.phase is activation.Phase.ACTIVE
 
     async def _forward(
         self,

@@ -19,7 +19,7 @@ from oned.model.pools.elements import ID, NAME, TEMPLATE, references
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
-from oned.resources.settings import cluster_plans, dedication_settings, ha_settings, host_settings
+from oned.resources.settings import cluster_plans, ha_settings, host_settings
 from oned.resources.settings.vm_settings import defaults
 from oned.template import Template
 

@@ -17,7 +17,6 @@ from oned.model.common.resource import Resource
 from oned.model.pools.objects import NO_OID, PoolObject
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.resources import documents
 from oned.resources.accounts import memberships
 from oned.resources.backups import job_methods as backup_jobs
@@ -29,7 +28,6 @@ from oned.resources.templates import network_templates, vm_templates
 from oned.resources.vmgroups import methods as vmgroups
 from oned.resources.vms.definition import allocation as vms
 from oned.resources.vrouters import methods as vrouters
-
 
 SIZE_MAX = 512 * 1024
 """Bytes of the objects in one call. With its other rows, a VM's change is 2.6 times its size."""

@@ -278,7 +278,7 @@ class Changes:
         """
         if error.kind is FailureKind.UNKNOWN or not self.outbox.wants(method.name):
             return
-        if shared_calls.are_carried(self.services.membership):
+        if self.services.membership.epoch:
             parsed = [*arguments]
             for position in templates.parse_short(method, parsed):
                 parsed[position] = await templates.parse_long(parsed[position])
@@ -293,7 +293,7 @@ class Changes:
         No jobs are queued for a call forwarded by a zone that runs its own hooks.
         """
         self.outbox.publish(event)
-        if caller.zone_id >= 0 and shared_calls.are_carried(self.services.membership):
+        if caller.zone_id >= 0 and self.services.membership.epoch:
             return  # The zone that has forwarded the call runs its own hooks.
         if event.name in self.outbox.triggers:
             method = Method.internal(audit.REPORT, partial(self.outbox.add, event=event))
@@ -451,8 +451,7 @@ class Changes:
             size = _checked_size(call, facts)
             event = request.succeeded(self.outbox.view(), result, call.changes) if request else None
             if own.epoch:
-                is_carried = method.at_master and shared_calls.are_carried(own)
-                size += _add_record(call, event if is_carried else None)
+                size += _add_record(call, event if method.at_master else None)
             if not zone.is_read_only:  # A standby copies its primary's data migrations.
                 call.changes += digests.schedule_removal(call)
             if call.changes and self.outbox.triggers:

@@ -73,7 +73,6 @@ class Uploads:
             if services.zone_disabled:
                 raise Refusal.of(failures.zone_disabled())
             call = services.call(PATH, caller, Current(services))
-            uploads.require_level(call)
             activation.require_active(call.reader)
             if (request.method, request.path) == ("GET", PATH):
                 return {"idle_seconds": uploads.IDLE_SECONDS}

@@ -221,8 +221,7 @@ class Move(_OfUser):
             options=_ensure_option(_groups(self), user.gid, user.gname),
             supplies=("group_id",),
         )
-        is_able = viewer.call().has(handover.LEVEL) and not viewer.services.membership.is_slave
-        if not (is_able and self._in_group):
+        if viewer.services.membership.is_slave or not self._in_group:
             return
         options = [
             Option(_ALONG, "Move them to the new group"),

@@ -94,7 +94,7 @@ class RosterWriter:
         ]
         self._due = {name for name in names if rosters.may_replace(call.reader, name)}
         self._stored = {name: self._stored[name] for name in self._due & self._stored.keys()}
-        if self._due and call.has(rosters.LEVEL):
+        if self._due:
             self._roster = rosters.build(call, call.servers.status().applied_index)
             for name in filter(self._lacks, names):
                 if (key := ("roster", name)) not in self._tasks:

@@ -92,7 +92,7 @@ def _check_template(space: Workspace, holder: Host | Cluster, schema: Schema | N
                 checks.accept(schema, trial.template)
             if isinstance(trial, Cluster):
                 cluster_plans.warn_of_unused(trial.template)
-            defaults.check(space.draft().call, trial, Template())
+            defaults.check(trial, Template())
         except Failure as failure:  # A malformed DISK may be a limit.
             severity = Severity.UNSUPPORTED if name == "DISK" else Severity.NOTE
             space.report(severity, holder, failure.text, f"Change it with '{command}'.")

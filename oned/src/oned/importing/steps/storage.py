@@ -42,7 +42,7 @@ def _datastore(space: Workspace, datastore: Datastore) -> None:
         for name in ("TYPE", "DS_MAD", "TM_MAD"):  # The elements count, as in OpenNebula.
             trial.template.remove(name)
         checks.refresh_warnings(attributes.SCHEMA, trial.template)
-        attributes.apply_template(trial, lambda _level: True)
+        attributes.apply_template(trial)
         if not trial.backend.disk_type.is_in_directory:
             _take_derived(datastore, trial)
         checks.validate(attributes.SCHEMA, datastore.template)

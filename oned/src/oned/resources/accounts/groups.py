@@ -21,7 +21,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, system_stays
-from oned.resources.accounts import acls, second_factors
+from oned.resources.accounts import acls
 from oned.resources.accounts.vdcs import grants
 from oned.template import Template
 
@@ -85,7 +85,6 @@ RESOURCE: Resource[Group] = Resource(
     delete_right=Right.ADMIN,
     self_id=lambda call: call.caller.gid,
     delete_blocker=_delete_blocker,
-    before_update=second_factors.check_requirement,
     after_update=_warn_of_omitted_mappings,
     side_table=_LimitsAndVlans(quota_state.GROUPS),
 )

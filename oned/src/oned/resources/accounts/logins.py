@@ -121,7 +121,7 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     token = token or call.fresh
     now = call.now + round(call.clock_offsets().expiry)
     expires = users.NEVER if period == users.NEVER else now + period
-    serial = fresh = revocations.new_stamp(call) if revocations.are_recorded(call.reader) else ""
+    serial = fresh = revocations.new_stamp(call)
     for known in user.tokens:
         if (known.token, known.egid) == (token, egid) and known.is_valid(now):
             serial = known.serial  # Logins with this token stay valid.

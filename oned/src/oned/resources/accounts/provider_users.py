@@ -20,12 +20,10 @@ from oned.model.accounts import denials, users
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import OIDC_DRIVER, User
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Code, Failure, action_error, wrong_parameter
+from oned.model.calls.failures import Code, Failure, wrong_parameter
 from oned.model.calls.registry import WHOLE_REQUEST, Method, string
-from oned.model.federation import membership
 from oned.model.pools import names, objects, search
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.resources.accounts import directory_users, receipts
 from oned.resources.accounts.directory_users import Account
 
@@ -69,15 +67,6 @@ def identity(issuer: str, subject: str) -> str:
 def refusal(text: str) -> Failure:
     """Return an authentication failure with this text."""
     return Failure(Code.AUTHENTICATION, text)
-
-
-def check_level(call: Call) -> None:
-    """Refuse single sign-on until all zones of the federation support it.
-
-    Older ones would treat the provider's users as local users.
-    """
-    if not membership.has_level(call.reader, membership.RECOVERY):
-        raise action_error("Single sign-on needs all zones of the federation to be upgraded")
 
 
 def map_groups(reader: Reader, claimed: frozenset[str], default: str) -> frozenset[int]:
@@ -165,7 +154,6 @@ def _synchronize(call: Call, encoded: str) -> bool:
         person = msgspec.json.decode(encoded, type=Person)
     except msgspec.MsgspecError:
         raise wrong_parameter("This is no account of a provider's user") from None
-    check_level(call)
     user = check(call.reader, person)
     account = Account(
         user.name if user else person.name, person.identity, person.groups_for(user), None

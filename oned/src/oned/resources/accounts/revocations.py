@@ -15,8 +15,6 @@ from oned.model.accounts.users import SUSPENDED, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import transient
-from oned.model.federation import membership
-from oned.model.tables.entry import Reader
 from oned.resources.accounts import logouts
 
 DENIALS_MAX = 8192
@@ -30,11 +28,6 @@ ONLY_HERE = (
     "This applies in this zone now. The other zones do not know of it yet, and will follow as soon"
     " as a master takes this zone's changes: see 'onezone federation status'."
 )
-
-
-def are_recorded(reader: Reader) -> bool:
-    """Return True if all zones of the federation support stamps, serials and denials."""
-    return membership.has_level(reader, membership.RECOVERY)
 
 
 def new_stamp(call: Call, *_arguments: object) -> str:
@@ -72,28 +65,13 @@ def _record(draft: Draft, user: User) -> None:
     # Enrolling a factor renews a console login, which must not be repeatable.
     has_lost_factor = second_factors.has_one(before) and not second_factors.has_one(user)
     if user.credentials != before.credentials or has_lost_factor:
-        if are_recorded(call.reader):
-            user.stamp = (SUSPENDED if user.is_suspended else "") + new_stamp(call)
-        else:
-            logouts.end_all(draft, user.oid)
-
-
-def follow(draft: Draft, before: str, after: str) -> None:
-    """End a user's console logins to this slave zone if the master has changed the credentials.
-
-    ``before`` and ``after`` are the user's XML before and after the replicated change. Does nothing
-    if the federation supports stamps, since the new stamp then ends the logins.
-    """
-    if not are_recorded(draft.call.reader):
-        user = User.parse(before)
-        if user.credentials != User.parse(after).credentials:
-            logouts.end_all(draft, user.oid)
+        user.stamp = (SUSPENDED if user.is_suspended else "") + new_stamp(call)
 
 
 def revoke(call: Call, user: User, subject: str, prepared: str) -> None:
     """Disable a user or delete the user's tokens, and save the change.
 
-    A zone that cannot change the shared rows stores a denial instead, if all zones support denials.
+    A zone that cannot change the shared rows stores a denial instead.
 
     Args:
         call: an already authorized call.
@@ -104,12 +82,11 @@ def revoke(call: Call, user: User, subject: str, prepared: str) -> None:
     """
     key = ("a" if subject == ACCOUNT else "t") + (prepared or new_stamp(call))
     denial = Denial(user.oid, subject, user.name, key, call.caller.uid)
-    is_recorded = are_recorded(call.reader)
     is_forwarded = call.caller.zone_id >= 0
     with Draft(call) as draft:
-        if is_recorded and not (call.membership.writes_shared or is_forwarded):
+        if not (call.membership.writes_shared or is_forwarded):
             store(draft, denial)
-        elif is_recorded and prepared:
+        elif prepared:
             denial.apply(draft.update(user))
         else:
             denial.revoke(draft.update(user))

@@ -13,7 +13,6 @@ from oned.base.advice import Advice, here
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.accounts import second_factors as factors
-from oned.model.accounts.groups import Group
 from oned.model.accounts.users import Factor, User
 from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import DELETED, Draft, save
@@ -22,7 +21,7 @@ from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import restrictions, verbs
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
-from oned.resources.accounts import credential_rules, revocations
+from oned.resources.accounts import credential_rules
 from oned.template import Template, Vector
 
 FREE = 5
@@ -117,15 +116,6 @@ def register(registry: Registry) -> None:
     )
 
 
-def check_requirement(call: Call, group: Group, new: Template) -> None:
-    """Refuse a group template that newly requires a second factor, if that would be ignored.
-
-    Zones that do not support second factors do not enforce the requirement.
-    """
-    if factors.is_required_by(new) and not factors.is_required_by(group.template):
-        _require_level(call, factors.REQUIRED)
-
-
 def check_own_change(call: Call, user: User, new: Template) -> None:
     """Refuse a user's change of their own factors in Sunstone's vectors, if the session is weak.
 
@@ -147,15 +137,6 @@ def _sunstones(template: Template) -> list[list[str]]:
     return [[text for text in map(str, values) if factors.is_factor(text)] for values in places]
 
 
-def _require_level(call: Call, feature: str) -> None:
-    """Refuse ``feature`` until all zones of the federation support second factors."""
-    if not revocations.are_recorded(call.reader):
-        raise action_error(
-            f"{feature} needs all zones of the federation to be upgraded: see 'onezone federation"
-            " status'"
-        )
-
-
 def _own(call: Call) -> User:
     """Return the calling user. Refuse a call that does not come from the web console.
 
@@ -173,7 +154,6 @@ def _enroll(call: Call, secret: str, digests: str) -> int:
     """
     user = call.load_authorized(User, _own(call).oid, Right.MANAGE)
     credential_rules.require_lasting_session(call, user.oid, "second factor")
-    _require_level(call, "A second factor")
     if not (_SECRET.fullmatch(secret) and _DIGESTS.fullmatch(digests)):
         raise wrong_parameter("The secret or the recovery codes are malformed")
     if user.factor.secret != secret:
@@ -239,7 +219,6 @@ def _spend(call: Call, code: str) -> int:
     For a wrong or used code, leave the user unchanged and return ``WRONG_CODE`` or ``USED_CODE``.
     """
     user = _own(call)
-    _require_level(call, "A second factor")
     step, recovery = _read(call, user, code)
     if recovery:
         left = tuple(it for it in user.factor.recovery if it != recovery)
@@ -263,7 +242,6 @@ def _reset(call: Call, oid: int) -> int:
         raise unauthorized(oid, _use_console(oid))
     user = call.load_authorized(User, oid, Right.MANAGE if is_own else Right.ADMIN)
     credential_rules.require_lasting_session(call, oid, "second factor")
-    _require_level(call, "Resetting a second factor")
     if factors.has_one(user):
         remove_from(user)
         save(call, user)

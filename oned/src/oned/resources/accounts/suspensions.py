@@ -12,8 +12,6 @@ from oned.model.accounts.users import User
 from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import WRITTEN, Draft
-from oned.model.calls.failures import transient
-from oned.model.federation import membership
 from oned.resources.accounts import directory_users, memberships, revocations
 
 _LABEL = "AUTH_SUSPENDED"
@@ -31,28 +29,20 @@ def _label(_draft: Draft, user: User) -> None:
 def suspend(call: Call, uid: int, name: str) -> None:
     """Suspend the user with this ID and name, if they are enabled and have a provider.
 
-    Until the levels of all zones allow suspensions, the user is disabled as by an administrator.
-    An older server that disabled a suspended user would leave the provider free to enable them.
-
     Raises:
-        Failure: this zone can neither change the user nor store a denial.
+        Failure: this zone cannot change the user, and has no room for another denial.
     """
     user = denials.load(call.reader, uid)
     if user is None or user.name != name or not (user.enabled and user.has_provider):
         return
     call.audit_event = describing.by_leader("user.suspend")
-    author = PROVIDER if membership.has_level(call.reader, membership.PROTECTION) else ONEADMIN
-    denial = Denial(uid, ACCOUNT, name, f"a{revocations.new_stamp(call)}", author)
-    is_recorded = revocations.are_recorded(call.reader)
+    denial = Denial(uid, ACCOUNT, name, f"a{revocations.new_stamp(call)}", PROVIDER)
     with Draft(call) as draft:
         if call.membership.writes_shared:
-            revoke = denial.apply if is_recorded else denial.revoke
-            revoke(draft.update(user))
+            denial.apply(draft.update(user))
             withdraw_groups(draft, user)
-        elif is_recorded:
-            revocations.store(draft, denial)
         else:
-            raise transient("Only the master can suspend a user until all zones are upgraded")
+            revocations.store(draft, denial)
 
 
 def withdraw_groups(draft: Draft, user: User) -> None:

@@ -14,7 +14,6 @@ from oned.model.calls.failures import action_error, internal_error, unauthorized
 from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import authorship, checks, ownership, sealing, verbs
-from oned.model.tables.levels import Level
 from oned.resources.apps import files, jobs
 from oned.resources.markets import app_texts, attributes, federation
 from oned.resources.markets.model import APPS_MAX, App, AppState, AppType, Marketplace

@@ -8,7 +8,6 @@ from oned.model.calls.failures import action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
-from oned.model.tables.levels import Level
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, backends
 from oned.resources.images import Image, backups, creation, files

@@ -13,7 +13,6 @@ from oned.model.common import verbs
 from oned.model.pools import objects, xml
 from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.checks import guests
-from oned.resources.hosts.findings import FINDINGS
 from oned.resources.hosts.model import OFFLINE, Host
 
 CHECK_HOST = "check-host"

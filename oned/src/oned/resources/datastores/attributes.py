@@ -1,7 +1,6 @@
 """Checks the template of a datastore, and completes it with what follows from its drivers."""
 
 import re
-from collections.abc import Callable
 from contextlib import suppress
 from ipaddress import ip_network
 
@@ -11,11 +10,10 @@ from oned.config.kinds import is_host
 from oned.model.access.permissions import MEMBERS_USE
 from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.clusters import DEFAULT
 from oned.resources.datastores import backends, repositories
-from oned.resources.datastores.backends import BY_TM_MAD, DERIVED, DS_MADS, LOCAL
+from oned.resources.datastores.backends import BY_TM_MAD, DERIVED, DS_MADS
 from oned.resources.datastores.model import LIMIT, NO_DRIVER, Datastore, Type
 from oned.template import Template, types
 from oned.template.schema import Schema
@@ -113,9 +111,7 @@ def first_datastores(config: Config, uname: str, gname: str) -> list[Datastore]:
     return datastores
 
 
-def initialize(
-    datastore: Datastore, template: Template, config: Config
-) -> None:
+def initialize(datastore: Datastore, template: Template, config: Config) -> None:
     """Validate ``template``, and fill in a new datastore from it. The ID must be set already."""
     datastore.base_path = f"{config.datastore_location}/{datastore.oid}"
     datastore.permissions = MEMBERS_USE

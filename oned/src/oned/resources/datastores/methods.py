@@ -20,11 +20,10 @@ from oned.model.pools import search
 from oned.model.pools.objects import MODELS
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import orders, rows
-from oned.model.tables.levels import Level
 from oned.model.vm_states import LIVE_VMS, State
 from oned.resources import clusters
-from oned.resources.datastores import attributes, backends, model, repositories, unverified
-from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOVED
+from oned.resources.datastores import attributes, repositories, unverified
+from oned.resources.datastores.attributes import MOVED
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
 
@@ -60,8 +59,6 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
         ):
             return f"Datastore {datastore.oid} has the disks of VM {vm.oid}."
     return None
-
-
 
 
 def _places(datastore: Datastore) -> dict[str, str]:

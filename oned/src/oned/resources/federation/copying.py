@@ -24,7 +24,7 @@ from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Row, Statement
 from oned.model.tables.levels import Level
 from oned.model.zones import Zone
-from oned.resources.accounts import groups, revocations, users
+from oned.resources.accounts import groups, users
 from oned.resources.federation import expulsions, imported, owners, secrets, shared, status
 from oned.resources.federation.shared import PARTS, Part
 
@@ -200,8 +200,6 @@ def statements(call: Call, wanted: Rows) -> list[Statement]:
             row = _own_zone(before, sent)
         if row == before:
             continue
-        if row and before and part.model is User:
-            revocations.follow(reactions, str(before[2]), str(row[2]))
         if row and before and _unique(part, row) == _unique(part, before):
             writes.append(table.update(row, before))
             continue

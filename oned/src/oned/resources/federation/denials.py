@@ -17,7 +17,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import transient, wrong_parameter
 from oned.model.federation import log, membership
 from oned.model.tables.entry import Reader
-from oned.resources.accounts import revocations, suspensions
+from oned.resources.accounts import suspensions
 
 SENT_MAX = 16
 """Denials in one message, which are about one user."""
@@ -68,7 +68,7 @@ def carry_out(call: Call, sent: Sequence[Denial]) -> None:
         raise wrong_parameter("These are no denials")
     if any(denial[:2] == (ONEADMIN, ACCOUNT) for denial in sent):
         raise wrong_parameter("oneadmin cannot be disabled")
-    if call.membership.recovery or not revocations.are_recorded(call.reader):
+    if call.membership.recovery:
         raise transient("the master zone cannot take denials yet")
     call.audit_event = describing.by_leader("federation.denial")
     user = User.load(call.reader, sent[0].uid)
@@ -99,4 +99,4 @@ def close(call: Call, uid: int) -> None:
 def is_settled(reader: Reader) -> bool:
     """Return True if no snapshot or recovery is pending, and all zones support denials."""
     is_copying = log.replica(reader).scan is not None
-    return not (is_copying or membership.read(reader).recovery) and revocations.are_recorded(reader)
+    return not (is_copying or membership.read(reader).recovery)

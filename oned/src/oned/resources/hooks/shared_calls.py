@@ -12,18 +12,9 @@ import msgspec
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Method
 from oned.model.federation.log import LOG, Record
-from oned.model.federation.membership import RECOVERY, Membership
 from oned.model.tables.entry import Statement
 from oned.resources.hooks import bodies
 from oned.resources.hooks.call_events import CallEvent, has_event
-
-
-def are_carried(own: Membership) -> bool:
-    """Return True if the zone is in a federation whose log records carry hook events.
-
-    That needs version 2 of the federation's formats. Before, only the master's hooks run.
-    """
-    return own.epoch is not None and own.epoch.level >= RECOVERY
 
 
 def is_shared(method: Method) -> bool:
@@ -46,15 +37,8 @@ def warn(call: Call, method: Method) -> None:
 
     This applies only in a federation, and to a method that the master runs.
     """
-    if call.membership.epoch is None or not is_shared(method):
-        return
-    if are_carried(call.membership):
+    if call.membership.epoch and is_shared(method):
         call.warn(
             f"This hook runs here for successful calls of {method.name} in every zone of the"
             " federation, except those that this zone gets only through a snapshot."
-        )
-    else:
-        call.warn(
-            f"Until the federation has level {RECOVERY}, a hook on {method.name} runs only while"
-            " its zone is the master."
         )

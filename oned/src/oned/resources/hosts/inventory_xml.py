@@ -14,7 +14,7 @@ from oned.model.pools import xml
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import inventory
-from oned.resources.hosts.inventory import BOOKINGS, INVENTORIES, BookingRow, Occupancy
+from oned.resources.hosts.inventory import BOOKINGS, BookingRow, Occupancy
 from oned.resources.hosts.model import NO_INVENTORY, Host
 from oned.resources.settings.dedication_settings import FIELDS, Settings
 from oned.template import Template

@@ -25,7 +25,7 @@ from oned.resources.hosts import (
 )
 from oned.resources.hosts.maintenance import Stage
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
-from oned.resources.settings import dedication_settings, ha_settings, host_settings
+from oned.resources.settings import ha_settings, host_settings
 from oned.resources.settings.vm_settings import defaults
 from oned.template import Template, types
 

@@ -1,9 +1,7 @@
 """The attributes of an image's template."""
 
-from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.template import types
 from oned.template.schema import Schema
 
@@ -59,8 +57,6 @@ TEMPLATE = Schema(
     guarded=("PERSISTENT", "READONLY"),
     hinted=("DEV_PREFIX",),
 )
-
-
 
 
 def check_size(size_mb: int) -> None:

@@ -26,7 +26,6 @@ from oned.model.calls.failures import (
     unauthorized,
 )
 from oned.model.common import checks, sealing, usage, verbs
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore

@@ -12,7 +12,6 @@ from oned.model.calls.failures import internal_error, referenced
 from oned.model.common import checks, references
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import orders
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore, check_space
 from oned.resources.datastores.attributes import COMPATIBLE
 from oned.resources.images import attributes, restore_guard, uploads

@@ -16,7 +16,6 @@ from oned.model.calls.reason_codes import ReasonCode
 from oned.model.common import usage, verbs
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import orders, rows
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore

@@ -8,7 +8,7 @@ from oned.agent.protocol import disk_types
 from oned.agent.protocol.backups import DUMMY_SOURCE
 from oned.model.access.acl import ObjectType
 from oned.model.accounts.quotas import Usage
-from oned.model.calls import compat, reason_codes
+from oned.model.calls import compat
 from oned.model.calls.call import Call
 from oned.model.calls.failures import dated, internal_error, not_supported
 from oned.model.calls.reason_codes import ReasonCode

@@ -17,7 +17,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, dated
 from oned.model.calls.registry import Registry, integer
 from oned.model.common import usage, verbs
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore

@@ -12,7 +12,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.common import usage
 from oned.model.tables import orders
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
 from oned.resources.datastores import Datastore, space
 from oned.resources.images import attributes
@@ -23,8 +22,6 @@ IDLE_SECONDS = 900
 
 UNCHECKED = "no capacity check"
 """The purpose of the first order, if an administrator has asked for that."""
-
-
 
 
 def wait(call: Call, datastore: Datastore, oid: int, length: int, reading: Reading) -> AwaitUpload:

@@ -10,7 +10,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, referenced
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.markets import attributes, keys
 from oned.resources.markets.model import S3, App, AppState, AppType, Marketplace
 from oned.template import Template, types

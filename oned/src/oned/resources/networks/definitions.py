@@ -6,7 +6,6 @@ from hashlib import sha256
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks, verbs
-from oned.model.tables.levels import Level
 from oned.resources.networks import attributes, ipv6, ranges
 from oned.resources.networks.model import SIZE_MAX, Network
 from oned.resources.networks.ranges import PARENT, Range

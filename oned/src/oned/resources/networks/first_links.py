@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from oned.model import activation
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft, Reactions
+from oned.model.calls.draft import Draft
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.networks import updates
@@ -28,7 +28,6 @@ class FirstLinks(NamedTuple):
 
 
 ROWS = Table("network_first_links", FirstLinks, level=Level.SHARED_FAULTS, shared=False)
-
 
 
 def record(draft: Draft, network: Network, links: Mapping[int, Mapping[str, str]]) -> None:

@@ -14,7 +14,6 @@ from oned.model import comparison
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.pools import markup, objects
-from oned.model.tables.levels import Level
 from oned.resources.networks import ranges, restore_guard, shared_leases
 from oned.resources.networks.gateways import Gateways
 from oned.resources.networks.holders import HELD

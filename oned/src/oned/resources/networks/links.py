@@ -11,7 +11,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported, unauthorized
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.networks import (
     attributes,
     bandwidth,
@@ -26,7 +25,6 @@ from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OVS_FILTERING
 from oned.resources.networks.first_links import WHOLE
 from oned.resources.networks.model import Network, check_size
 from oned.template import Template, warnings
-from oned.template.schema import InvalidAttribute
 
 Link = Mapping[str, str]
 
@@ -170,8 +168,6 @@ def _set_filtering(
         raise unauthorized(
             call.caller.uid, f"Only group oneadmin may set {OVS_FILTERING}", attribute=OVS_FILTERING
         )
-
-
 
 
 def _default_bridge(call: Call, network: Network) -> str:

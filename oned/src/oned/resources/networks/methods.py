@@ -28,7 +28,7 @@ from oned.resources.networks import (
     vlan_ids,
 )
 from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
-from oned.resources.networks.model import CLOSED, RESERVATIONS, Network
+from oned.resources.networks.model import RESERVATIONS, Network
 from oned.template import Template
 from oned.template.schema import nth
 
@@ -48,8 +48,6 @@ def _complete(call: Call, network: Network, new: Template) -> None:
         for name, value in reservations.link_attributes(network.template).items():
             if name not in new:
                 new.set(name, value)
-
-
 
 
 @UPDATED.of(Network)

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 from oned.fitness import problems
 from oned.model.calls.call import Call
 from oned.model.pools.objects import Kind
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores.model import Datastore
 from oned.resources.hosts.maintenance import MOVERS

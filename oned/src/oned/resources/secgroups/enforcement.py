@@ -15,7 +15,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.slices import QUERY, Steps
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.resources.networks import ranges
 from oned.resources.secgroups import shares
 from oned.resources.secgroups.compiled import Compiler

@@ -4,8 +4,6 @@ import re
 from typing import NamedTuple, Self
 
 from oned.agent.protocol.inventory import Device
-from oned.model.calls.call import Call
-from oned.model.tables.levels import Level
 from oned.template import Template
 from oned.template.schema import Fields
 from oned.template.types import BadValue, Choice, Integer, ListOf, Pattern, Type, bare
@@ -125,5 +123,3 @@ def has_ids(device: Device, wanted: tuple[str, ...]) -> bool:
 def is_for_pinned_vms(host: Template, cluster: Template) -> bool:
     """Return True if the PIN_POLICY of the host, or else of its cluster, is PINNED."""
     return _POLICY.read(host.get("PIN_POLICY") or cluster.get("PIN_POLICY"), "") == "PINNED"
-
-

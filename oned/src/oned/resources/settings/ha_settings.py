@@ -6,9 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from oned.config.kinds import HA_POLICY
-from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
-from oned.model.tables.levels import Level
 from oned.template import Template, types
 from oned.template.schema import Fields, Schema
 
@@ -43,8 +41,6 @@ DEVICE: Fields = {
     "FENCE_OPTIONS": Schema({}),
 }
 """The attributes of a host that describe its fence device."""
-
-
 
 
 def check_cluster(new: Template, old: Template) -> None:

@@ -13,7 +13,6 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import authorship, checks, sealing, verbs
 from oned.model.pools.objects import Kind
-from oned.model.tables.levels import Level
 from oned.resources.templates import vm_templates
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms import lifecycle

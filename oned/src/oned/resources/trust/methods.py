@@ -14,7 +14,6 @@ from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, string
 from oned.model.pools import xml
 from oned.model.tables import rows
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH, Target
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import outlines, ssh_keys
@@ -86,7 +85,7 @@ def _scan(call: Call, name: str) -> str:
     """Return ``HOST_SCAN`` XML. Refuse if the leader cannot reach the machine ``name``.
 
     Its STATE is NEW if the zone has no key for the name, KNOWN if it has the offered one, and
-    otherwise CHANGED. CAN_STORE is always 1: it tells clients that they may call ``one.host.trust``.
+    otherwise CHANGED. CAN_STORE, always 1, tells clients that they can call ``one.host.trust``.
     """
     _authorize(call)
     name = name and _valid(name)

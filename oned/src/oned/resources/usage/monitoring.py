@@ -13,7 +13,6 @@ from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.common import lists, verbs
 from oned.model.common.lists import Parts, Stream
 from oned.model.pools.objects import PoolObject
-from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
 

@@ -6,10 +6,9 @@ from datetime import UTC, datetime
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, level_too_low
+from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
-from oned.model.tables import attributes, backup_report, levels
-from oned.model.tables.levels import Level
+from oned.model.tables import attributes, backup_report
 from oned.model.zones import Zone
 
 

@@ -12,11 +12,10 @@ from oned.fitness.problems import Concern
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, level_too_low
+from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.pools import xml
-from oned.model.tables import attributes, kept_leader, levels
-from oned.model.tables.levels import Level
+from oned.model.tables import attributes, kept_leader
 from oned.model.zones import Zone
 from oned.raft.types import Member
 

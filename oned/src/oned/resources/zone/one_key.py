@@ -14,7 +14,6 @@ from oned.model.calls.registry import Registry, boolean, integer, string
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import attributes, counters
-from oned.model.tables.levels import Level
 from oned.resources.federation import certificates
 from oned.resources.vms.model import Vm
 from oned.resources.zone.credentials import reencryption

@@ -131,7 +131,7 @@ class RevertCheck:
         if not may_act or self._node.roles.elections.has_followed:
             self._is_cold = False
         is_checked = may_act or reverts.disproof_of_move(self._node.reader)
-        if is_checked and zone.level >= reverts.LEVEL:
+        if is_checked:
             self._is_cold = self._is_cold and self._has_witnesses()
             if self._is_cold or self._witnesses.start.holds_zone:
                 self._changes.is_held = True

@@ -15,7 +15,6 @@ from oned.agent.protocol import Disk, Location, Machine, Measure
 from oned.agent.protocol.disk_types import DiskType
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
-from oned.model.tables.levels import Level
 from oned.resources.datastores.backends.surveys import Survey
 from oned.template import Template, types
 

@@ -7,7 +7,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.pools.objects import PoolObject
-from oned.model.tables.levels import Level
 from oned.resources.settings.vm_settings import fields, fragments, io_limits
 from oned.template import Template, Vector, warnings
 from oned.template.schema import Schema

@@ -13,7 +13,7 @@ from typing import Any
 from oned.fitness.clocks import is_future
 from oned.model.calls import access
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error, wrong_parameter
+from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Registry, integer
 from oned.model.common import lists, sealing
 from oned.model.common.lists import Parts, Stream
@@ -21,7 +21,6 @@ from oned.model.leaps import Leaps
 from oned.model.pools import markup
 from oned.model.pools.paths import BodyFields
 from oned.model.tables import rows
-from oned.resources.usage.accounting import tracking
 from oned.resources.vms.history import ledger
 from oned.resources.vms.history.ledger import LEDGER, NEVER, Account
 from oned.resources.vms.model import Vm
@@ -50,8 +49,6 @@ def register(registry: Registry) -> None:
         *(integer("filter"), integer("start_time"), integer("end_time")),
         summary="History records of virtual machines that overlap a period, as XML",
     )
-
-
 
 
 def first_time(call: Call) -> int:

@@ -9,7 +9,6 @@ from oned.model.calls.failures import Failure, internal_error
 from oned.model.common import checks, sealing
 from oned.resources import images
 from oned.resources.datastores import Datastore
-from oned.resources.settings import ha_settings
 from oned.resources.vms import attributes, domain
 from oned.resources.vms.attributes import requirements
 from oned.resources.vms.attributes.placement import RANKS
@@ -78,7 +77,6 @@ def updated(call: Call, vm: Vm, old: Template) -> None:
     """
     ranks = Template.stored(attribute for attribute in vm.template if attribute.name in RANKS)
     attributes.check_level(call, ranks, old)
-    ha_settings.check_level(call, vm.template, old)
     vm.template.remove(warnings.ATTRIBUTE)
     checked = Template.stored(
         attribute
@@ -103,7 +101,6 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     Raises:
         Failure: the template is wrong, or the caller may not use what it names.
     """
-    ha_settings.check_level(draft.call, vm.template, Template())
     user_template = vm.template
     original = Template.stored(vm.template)
     vm.spec.set("VMID", str(vm.oid))
@@ -118,7 +115,6 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     if uuid:
         uuids.claim(draft, vm, uuid)
     numa.resolve(vm)
-    volumes.check_mode(draft.call, vm)
     file_images.resolve_boot(draft, vm, origin)
 
     schedules.take(draft, vm)

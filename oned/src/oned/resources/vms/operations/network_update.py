@@ -8,13 +8,13 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.comparison import Standing
 from oned.model.vm_states import State
-from oned.resources.networks import Network, bandwidth, first_links, links, updates
+from oned.resources.networks import Network, bandwidth, updates
 from oned.resources.networks.updates import ERROR, MARKS, UPDATED, UPDATING
 from oned.resources.vms import lifecycle
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_links, nics, own_links
+from oned.resources.vms.network import nic_links, nics
 from oned.resources.vms.steps.teardown import UNPLACED
 from oned.resources.vms.storage import stored_files
 from oned.template import Vector
@@ -120,20 +120,6 @@ class UpdateNetwork(Operation):
 def _is_on(device: Vector, network_id: int) -> bool:
     """Return True if a NIC, alias or PCI device is connected to this network."""
     return "AR_ID" in device and device.get("NETWORK_ID") == str(network_id)
-
-
-@first_links.UNRECORDED.of(Network)
-def _protect_own_links(draft: Draft, network: Network) -> None:
-    """Refuse an update that would erase an imported NIC's own settings at the zone's level."""
-    call = draft.call
-    former = Network.load(call.reader, network.oid) or network
-    for vm in Vm.load_all(call.reader, sorted(updates.vms_of(call, network))):
-        for nic in () if vm.read_only else nics.with_aliases(vm):
-            if _is_on(nic, network.oid) and (
-                keys := own_links.differing(nic, links.of(former, int(nic["AR_ID"])))
-            ):
-                subject = f"Keeping {', '.join(keys)} in NIC {nic['NIC_ID']} of VM {vm.oid}"
-                call.require(first_links.ROWS.level, subject)
 
 
 def visit(call: Call, network_id: int, oid: int) -> None:

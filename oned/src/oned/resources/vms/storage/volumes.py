@@ -25,15 +25,6 @@ from oned.template import Vector
 _MODE = "TM_MAD_SYSTEM"
 
 
-def check_mode(call: Call, vm: Vm) -> None:
-    """Raise ``Failure`` if a new VM's TM_MAD_SYSTEM names a backend that is too new for the zone.
-
-    Each backend needs a *level*, a version of the zone's stored formats. Unknown names pass.
-    """
-    if backend := BY_TM_MAD.get(mode := vm.spec.get(_MODE).lower()):
-        call.require(backend.level, f"{_MODE} {mode}")
-
-
 def check_local_copies(vm: Vm) -> None:
     """Raise ``Failure`` if TM_MAD_SYSTEM asks for a local copy of an image that cannot have one.
 

@@ -20,7 +20,6 @@ from oned.model.calls.registry import WHOLE_REQUEST, Parameter, Registry, Type, 
 from oned.model.common import checks, verbs
 from oned.model.pools import xml
 from oned.model.tables import attributes, rows
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.images import Image, adoption
 from oned.resources.vms.lifecycle import engine, store

@@ -63,8 +63,7 @@ def _save_own_copy(call: Call, user: User) -> None:
         draft.put(attributes.ROWS, replica.row())
     if protection.is_on(call.reader):
         password_hashes.replace_digests(call, [user])
-    if revocations.are_recorded(call.reader):
-        user.stamp = revocations.new_stamp(call)
+    user.stamp = revocations.new_stamp(call)
     call.replicates = True
     draft.commit(*rebuilds.noted(call.reader, None), user.update())
 

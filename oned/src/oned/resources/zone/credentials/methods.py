@@ -5,8 +5,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, action_error, transient, unauthorized
 from oned.model.calls.registry import Registry, integer
 from oned.model.common import sealing
-from oned.model.federation import membership
-from oned.model.tables.levels import Level
+from oned.model.tables import levels
 from oned.resources.zone.credentials import conversion
 
 
@@ -25,8 +24,8 @@ def _protect(call: Call, oid: int) -> int:
     """Turn protection on unless it is on, and return the zone's ID. Conversion follows later.
 
     Raises:
-        Failure: the caller is no administrator, ``oid`` is another zone, the federation's level is
-            too low, or a server lacks the zone's key.
+        Failure: the caller is no administrator, ``oid`` is another zone, or a server lacks the
+            zone's key.
     """
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Only the group oneadmin may protect credentials")
@@ -36,21 +35,9 @@ def _protect(call: Call, oid: int) -> int:
             f" This is zone {call.zone_id}"
         )
     if not protection.is_on(call.reader):
-        _require_federation_level(call)
         _require_key_on_peers(call)
         conversion.begin(call)
     return oid
-
-
-def _require_federation_level(call: Call) -> None:
-    """Raise ``Failure`` unless every zone of the federation, if any, can verify salted hashes."""
-    if membership.has_level(call.reader, membership.PROTECTION):
-        return
-    others = [zone for zone in membership.members(call.reader) if zone.zone_id != call.zone_id]
-    needs = f"Nothing was changed: this needs federation level {membership.PROTECTION}"
-    if outdated := membership.describe_below(others, membership.PROTECTION):
-        raise action_error(f"{needs}. Upgrade {outdated}, and see 'onezone level' there")
-    raise transient(f"{needs}, which the master zone has yet to announce", Code.ACTION)
 
 
 def _require_key_on_peers(call: Call) -> None:
@@ -69,7 +56,8 @@ def _require_key_on_peers(call: Call) -> None:
             " server needs it to verify tokens: see 'onezone check'"
         )
     silent = peers - reported.keys()
-    if starting := sorted(silent - set(call.servers.lagging(Level.SHARED_FAULTS))):
+    absent = call.servers.lagging(levels.FLOOR)  # Every connected server supports that level.
+    if starting := sorted(silent.difference(absent)):
         raise transient(
             f"Nothing was changed: the one_key of {', '.join(starting)} is not checked yet",
             Code.ACTION,

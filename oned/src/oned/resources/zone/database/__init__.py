@@ -9,7 +9,6 @@ Begin with ``bodies``.
 """
 
 from oned.model.calls.registry import Registry
-from oned.model.tables.levels import Level
 from oned.resources.zone.database import bodies, purging, repair
 
 

@@ -26,7 +26,7 @@ from oned.model.pools.paths import BodyPath
 from oned.model.tables import counters, rows, series
 from oned.model.tables.series import HISTORY, LOG, Series
 from oned.model.vm_states import State
-from oned.resources.usage.accounting import records, showback
+from oned.resources.usage.accounting import showback
 from oned.resources.vms.definition.allocation import RESOURCE
 from oned.resources.vms.history import ledger
 from oned.resources.vms.history.ledger import LEDGER

@@ -14,7 +14,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import usage
-from oned.model.tables.levels import Level
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.history import transitions

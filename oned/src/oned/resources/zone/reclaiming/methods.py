@@ -13,7 +13,6 @@ from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
 from oned.model.common import verbs
 from oned.model.federation import log
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.backups import chains
 from oned.resources.vms.model import Vm

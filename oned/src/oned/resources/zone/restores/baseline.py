@@ -12,9 +12,8 @@ from oned.agent.protocol.records import Stamp
 from oned.model import comparison
 from oned.model.calls.draft import Draft
 from oned.model.calls.json_rows import JsonRows
-from oned.model.tables import counters, zone_history
+from oned.model.tables import counters, levels, zone_history
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.resources.vms.model import Vm
 
@@ -27,7 +26,7 @@ class Baseline(Struct, frozen=True):
         floor: the point of its first restore. It knows all records up to this one.
         known: the last entry that it has, or has read as later data, by ``short_name``.
         last_vm: the last ID that it had given to a VM, like ``last_operation``.
-        has_records: its zone level was one at which VMs get records.
+        has_records: its VMs had records on their hosts. Not so in every backup.
     """
 
     serial: int
@@ -70,13 +69,15 @@ def begin(draft: Draft, point: Stamp | None, known: Mapping[str, int]) -> Baseli
     former = ROW.get(reader) or Baseline(0, point, {}, -1, -1)
     indexes = {name: max(index, former.known.get(name, 0)) for name, index in known.items()}
     last_vm = former.last_vm if comparison.sources(reader) else None
+    # The backup is not converted yet, and only its level tells whether its VMs had records.
+    has_records = levels.of(reader) >= levels.Level.SHARED_FAULTS
     new = Baseline(
         former.serial + 1,
         former.floor,
         former.known | indexes,
         counters.last_oid(reader, Vm.KIND.table) if last_vm is None else last_vm,
         counters.last_oid(reader, OPERATIONS.name),
-        draft.call.has(Level.SHARED_FAULTS) and (former.has_records or last_vm is None),
+        has_records and (former.has_records or last_vm is None),
     )
     ROW.put(draft, "", new)
     return new

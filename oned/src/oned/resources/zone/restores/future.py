@@ -13,9 +13,8 @@ from oned.model.access.callers import SERVER
 from oned.model.calls.call import Call, Facts
 from oned.model.comparison import Source
 from oned.model.federation import membership
-from oned.model.tables import counters, levels, zone_history
+from oned.model.tables import counters, zone_history
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.model import Vm
@@ -126,7 +125,8 @@ class Future:
         if self.point and zone_history.is_older(stamp.history, self.point.history):
             return
         self.block = max(self.block, membership.read(reader).block)
-        for table, oid in reader.rows("SELECT tablename, last_oid FROM pool_control"):
+        last_ids = reader.rows("SELECT tablename, last_oid FROM pool_control")
+        for table, oid in last_ids:
             if table != counters.ZONE_SERVER:
                 self.counters[str(table)] = max(int(oid or 0), self.counters.get(str(table), -1))
         if self.point and stamp <= self.point:
@@ -136,8 +136,9 @@ class Future:
             self.federation = membership.Later.read(reader) or self.federation
         if is_newest:
             self._newest = stamp
+        has_vm_pool = any(table == Vm.KIND.table for table, _ in last_ids)
         # A standby's stamp does not tell how old its content is.
-        if levels.of(reader) < Level.VMS or standby.read(reader) is not None:
+        if not has_vm_pool or standby.read(reader) is not None:
             return
         self._add_vms(reader, stamp)
         if is_newest:

@@ -19,7 +19,6 @@ from oned.model.calls.slices import OBJECT, Steps
 from oned.model.common import verbs
 from oned.model.comparison import Status
 from oned.model.pools import xml
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.backups import chains
 from oned.resources.datastores import Datastore

@@ -12,7 +12,6 @@ from oned.model.calls.draft import Draft
 from oned.model.comparison import Standing
 from oned.model.tables import attributes, counters, orders, rows
 from oned.model.tables.entry import Reader, Statement
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.backups import chains

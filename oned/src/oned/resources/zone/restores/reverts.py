@@ -26,7 +26,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.json_rows import JsonRows
 from oned.model.tables import attributes, zone_history
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.zone.restores import baseline, copies, original, precautions
 from oned.resources.zone.restores.future import Future

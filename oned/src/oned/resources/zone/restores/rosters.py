@@ -17,11 +17,9 @@ from oned.model.common import sealing
 from oned.model.comparison import Source
 from oned.model.tables import zone_history
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Host
 from oned.resources.vms.records import envelope
 from oned.resources.zone.restores import baseline, former_ids, sources
-
 
 _PREFIX = "hosts-"
 

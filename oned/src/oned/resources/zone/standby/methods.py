@@ -23,7 +23,6 @@ from oned.model.common import sealing, verbs
 from oned.model.pools import xml
 from oned.model.standby import Standby
 from oned.model.tables import attributes, zone_history
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.federation import keys
 from oned.resources.zone.restores import copies, original, precautions

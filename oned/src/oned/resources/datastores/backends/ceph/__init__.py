@@ -15,7 +15,6 @@ from oned.agent.protocol.disk_types.ceph import DISK_TYPE, cluster_of, vm_of_vol
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.datastores.backends.ceph import settings
 from oned.resources.datastores.backends.interface import Backend, Imports, Prompt, Settings, Source
 

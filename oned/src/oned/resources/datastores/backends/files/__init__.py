@@ -16,7 +16,6 @@ from oned.model import activation
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores.backends.interface import FS, Backend, Settings, Source
 

@@ -18,7 +18,6 @@ from oned.agent.protocol.disk_types.lvm import CLONE_PREFIX, COPY_PREFIX, DISK_T
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.datastores.backends.files import FileBackend
 from oned.resources.datastores.backends.interface import FS, Backend, Imports, Settings, Source
 from oned.resources.datastores.backends.lvm.survey import SURVEY
