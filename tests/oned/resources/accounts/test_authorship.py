@@ -11,7 +11,6 @@ from oned.model.access.acl import ObjectType
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.authorship import AUTHORS
-from oned.model.tables.levels import Level
 from oned.resources.markets.model import App
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
@@ -129,15 +128,6 @@ def test_a_row_lasts_only_while_the_owner_would_mislead(zone):
     assert not AUTHORS.find(zone)
     zone(ALICE, "one.template.delete", clone(zone, oid, ALICE), False)
     assert not AUTHORS.find(zone)
-
-
-@pytest.mark.parametrize("way", [clone, chown])
-def test_the_previous_level_cannot_record_an_author_and_refuses(way):
-    with closing(Zone(level=Level.OPERATIONS)) as zone:
-        with pytest.raises(Failure, match="a user's OS/KERNEL to an administrator"):
-            way(zone, zone.template(KERNEL, ALICE), ONEADMIN)
-        priced = zone.template("CPU_COST=5")
-        assert zone.instantiate(priced, ALICE, persistent=True).spec.get("CPU_COST")
 
 
 @pytest.mark.parametrize(

@@ -1,17 +1,15 @@
 """The scheduler gives a VM from a token for one group only what that group may use."""
 
-from contextlib import closing
 from dataclasses import replace
 
 import pytest
 
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 from tests.oned.resources.support.scheduling_zone import Zone, parse
 
 OTHER = 100
@@ -95,9 +93,3 @@ def test_a_guest_calls_onegate_with_the_tokens_group(zone):
 def test_an_administrators_token_does_not_limit_a_vm_for_another_user(zone):
     place(zone, create(zone, replace(ONEADMIN, restricted=True), f"AS_UID={ALICE.uid}"))
     assert zone.hosts() != [None]
-
-
-def test_level_4_stores_no_group():
-    with closing(Known(Level.OPERATIONS)) as known:
-        zone = Zone(known)
-        assert zone.shown("vm", create(zone, TOKEN), "EGID") == []

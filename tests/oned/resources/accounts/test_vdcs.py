@@ -1,6 +1,5 @@
 """VDCs, and that their access rules match their groups and resources."""
 
-from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -10,7 +9,7 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.pools.reference_sets import REFERENCES
 from oned.resources.accounts.vdcs.grants import GRANTS, GROUPS
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 
 EVERYTHING = {"HOST/* MANAGE", "NET/* USE", "DATASTORE/* USE"}
 
@@ -106,15 +105,3 @@ def test_deleted_objects_leave_their_vdcs(inventory):
 def test_refusals(known, call, reason):
     with pytest.raises(Failure, match=reason):
         vdc(known, *call)
-
-
-def test_an_upgrade_changes_no_rule():
-    with closing(Known(level=3)) as zone:
-        for name in ("plain", "limited"):
-            zone(ONEADMIN, "one.group.allocate", name)
-        zone(ONEADMIN, "one.acl.delrule", zone.rules.rules[-1].oid)
-        before = zone.rules.rules
-        zone.raise_level()
-        assert (zone.rules.rules, info(zone, 0).GROUPS.ID) == (before, [1, 100])
-        vdc(zone, "delcluster", 0, 0, -10)
-        assert (rules(zone, 100), rules(zone, 101)) == (set(), {"HOST/* MANAGE", "NET/* USE"})

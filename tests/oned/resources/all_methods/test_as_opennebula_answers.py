@@ -9,7 +9,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.clusters import Cluster
 from oned.resources.documents import Document
 from oned.resources.hosts import Host
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, decided
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 
 
 @pytest.fixture
@@ -78,12 +78,6 @@ def test_vlan_rules_of_a_group(known):
     assert "RULE" not in vlans(known, group, "").removeprefix("<VLAN_RULES>").partition("</V")[0]
     known(ONEADMIN, "one.group.delete", group)
     assert known.rows("SELECT * FROM group_vlans") == []
-
-
-def test_a_former_release_never_hears_of_the_table_of_vlan_rules(known):
-    group = known(ONEADMIN, "one.group.allocate", "lab")
-    _, changes = decided(known, ONEADMIN, "one.group.delete", group)
-    assert not any("group_vlans" in change.sql for change in changes)
 
 
 def test_default_quotas_show_what_is_used(known):

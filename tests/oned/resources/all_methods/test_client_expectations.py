@@ -7,10 +7,9 @@ from oned.cli.declare.parameters import megabytes
 from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.images import Image
 from oned.resources.vms.network import security
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 
 BACKUPS = "NAME=backups TYPE=BACKUP_DS DS_MAD=dummy TM_MAD=dummy"
 
@@ -69,11 +68,6 @@ def test_a_backup_datastore_takes_no_other_images(inventory):
             inventory(
                 ONEADMIN, "one.datastore.update", oid, TemplateArgument.parse(f"DS_MAD={driver}"), 1
             )
-
-
-def test_no_backup_datastore_is_stored_for_older_servers():
-    with pytest.raises(Failure, match="A backup datastore"):
-        Known(Level.VMS)(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(BACKUPS), -1)
 
 
 def test_terraform_adds_context_items_in_a_second_vector(inventory):

@@ -1,20 +1,16 @@
 """Documents have the elements of OpenNebula's, in the order that its schemas require."""
 
-from contextlib import closing
-
 import pytest
 from lxml import etree
 
 from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
-from oned.resources.vms.lifecycle import work
 from oned.resources.vms.methods import display
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support import storage_zone
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
-from tests.oned.resources.support.inventory import CAPACITY, Inventory
+from tests.oned.resources.support.inventory import CAPACITY
 from tests.oned.resources.support.method_effects import APP
 from tests.oned.resources.support.observed_zone import zone
 
@@ -40,19 +36,6 @@ def test_the_vm_list_has_the_capacity_first_and_every_address_as_a_nic(inventory
     assert sorted(short.xpath("NIC/IP/text()")) == ["10.0.0.10", "10.0.0.11", "10.0.0.12"]
     assert short.xpath("NIC/NETWORK_MODE/text()") == ["auto"]
     assert display.short_has_any(["NIC_ALIAS/IP"])
-
-
-def test_the_vms_of_the_former_release_gain_their_aliases_and_datastores():
-    with closing(Inventory(level=Level.OPERATIONS)) as old:
-        oid = old.vm(f"{NICS} DISK=[TYPE=swap, SIZE=1]", ONEADMIN).oid
-        with old.draft() as draft:
-            old.work(draft.edit(Vm, oid), work.machine)
-        assert "DATASTORE_ID" not in Vm.load(old, oid).spec.vector("DISK")
-        old.rows("UPDATE vm_short_forms SET body = '<VM><TEMPLATE><NIC/></TEMPLATE></VM>'")
-        old.raise_level()
-        old.migrate()
-        assert len(listed(old, oid).xpath("NIC/IP")) == 3
-        assert listed(old, oid).findtext("DISK/DATASTORE") == "system"
 
 
 def test_a_volatile_disk_names_the_datastore_that_it_is_in(zone):

@@ -1,6 +1,5 @@
-"""The cost of a call does not depend on the size of the cloud, and answers not on the level."""
+"""The cost of a call does not depend on the size of the cloud."""
 
-import re
 from contextlib import closing
 from dataclasses import replace
 
@@ -11,14 +10,13 @@ from oned.model.accounts.groups import Group
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import usage
-from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import rows
 from oned.model.tables.entry import Change, Statement, encode
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image
 from oned.resources.networks import Network
-from oned.resources.networks.lease_rows import LEASES
+from oned.resources.networks.lease_rows import LEASES, LeaseEditor
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, new_call
 from tests.oned.resources.support.inventory import Inventory
@@ -28,15 +26,14 @@ text = TemplateArgument.parse
 VM = """CPU=1 MEMORY=64 DISK=[IMAGE_ID=0] NIC=[NETWORK_ID=0] GRAPHICS=[TYPE=vnc, PASSWD=clear]
 CONTEXT=[PASSWORD=secret] LABELS="a<b" """
 ALLOCATE = ("one.vm.allocate", text(VM), True)
-LOOKALIKE = text('A="<VMS></VMS><USERS><ID>7</ID></USERS><![CDATA[" VMS=[] USERS=[ID=8]')
 
 
 class Recording(Inventory):
     """Records queries and entries, and remembers ids like a leader."""
 
-    def __init__(self, level=4) -> None:
+    def __init__(self) -> None:
         self.queries, self.entries, self.ids = [], [], {}
-        super().__init__(level=level)
+        super().__init__()
 
     def rows(self, sql, parameters=()):
         self._is_executing = False  # Newer versions of SQLite also report steps while compiling.
@@ -80,18 +77,6 @@ class Recording(Inventory):
         ]
         return [*pools, self(caller, "one.vm.info", 0, False)]
 
-    def all_answers(self) -> list[str]:
-        found = [self(ONEADMIN, "one.vm.info", 0, True)]
-        for caller in (ONEADMIN, ALICE):
-            found += self.vm_answers(caller)
-            for noun in ("group", "cluster", "datastore", "host"):
-                found.append(self.listed(caller, f"one.{noun}pool.info"))
-            for noun in ("image", "vn"):
-                found.append(self.listed(caller, f"one.{noun}pool.info", -2, -1, -1))
-                found.append(self(caller, f"one.{noun}.info", 0, False))
-        # Security groups exist only from level 4 on.
-        return [re.sub(r"<(SECURITY_GROUP_RULE)>.*?</\1>", "", each) for each in found]
-
 
 def touched(change) -> set:
     return {key for statement in change for key in rows.written(statement)}
@@ -104,34 +89,32 @@ def zone():
 
 
 @pytest.fixture
-def old():
-    with closing(Recording(level=3)) as made:
+def large():
+    with closing(Recording()) as made:
+        fill(made, 20_000)
         yield made
 
 
 def fill(zone, count) -> None:
-    """Give a zone of level 3 many references, and a range that is full up to its last addresses."""
+    """Give a zone many references, and a range that is full up to its last addresses."""
     many = range(1000, 1000 + count)
     with zone.draft() as draft:
         usage.charge(
             draft, ALICE.uid, ALICE.gid, {("IMAGE", str(it), "RVMS"): 1 for it in many[:1100]}
         )
         (only,) = draft.edit(Network, 0).ranges
-        only.size, only.inline = count + 4, dict(enumerate(many))
+        only.size = count + 4
+        editor = LeaseEditor.of(draft, 0, only)
+        for index, vm in enumerate(many):
+            editor.take(index, vm)
         for model, oid in ((Image, 0), (Datastore, 1), (Cluster, 0), (Group, 1)):
-            next(iter(draft.edit(model, oid).reference_sets().values())).inline.update(many[:2500])
+            references = next(iter(draft.edit(model, oid).reference_sets().values()))
+            for member in many[:2500]:
+                references.add(member)
 
 
-def test_a_large_zone_migrates_in_batches_and_then_costs_as_much_as_an_empty_one(zone, old):
-    fill(old, 20_000)
-    before = old(ONEADMIN, "one.vn.info", 0, False), old(ONEADMIN, "one.image.info", 0, False)
-    old.raise_level()
-    old.entries.clear()
-    old.migrate()
-    assert max(old.entries) < 400_000
-    assert LEASES.count(old) == 20_000
-    after = old(ONEADMIN, "one.vn.info", 0, False), old(ONEADMIN, "one.image.info", 0, False)
-    assert after == before
+def test_a_large_zone_costs_as_much_as_an_empty_one(zone, large):
+    assert LEASES.count(large) == 20_000
     for call in (
         (ALICE, *ALLOCATE),
         (ALICE, *ALLOCATE),
@@ -141,9 +124,9 @@ def test_a_large_zone_migrates_in_batches_and_then_costs_as_much_as_an_empty_one
         (ONEADMIN, "one.user.allocate", "carol", "pw", "core", ()),
         (ONEADMIN, "one.vn.rename", 0, "wan"),
     ):
-        for large, empty in zip(old.cost(*call), zone.cost(*call), strict=True):
-            assert large < 1.2 * empty, call[1]
-    assert old.cost(ONEADMIN, "one.vn.rm_ar", 0, 0, True)[0] < 3000
+        for cost, usual in zip(large.cost(*call), zone.cost(*call), strict=True):
+            assert cost < 1.2 * usual, call[1]
+    assert large.cost(ONEADMIN, "one.vn.rm_ar", 0, 0, True)[0] < 3000
 
 
 def test_creating_a_vm_scans_no_table(zone):
@@ -154,29 +137,6 @@ def test_creating_a_vm_scans_no_table(zone):
     for (sql, parameters), _ in list(zone.queries):
         for *_, step in zone.rows(f"EXPLAIN QUERY PLAN {sql}", parameters):
             assert not step.startswith("SCAN") or step.split()[1] in ("acl", "json_each"), sql
-
-
-def test_answers_are_the_same_at_both_levels_and_during_the_migration(zone, old):
-    def both(*call) -> None:
-        assert zone(*call) == old(*call)
-        assert zone.all_answers() == old.all_answers()
-
-    both(ALICE, *ALLOCATE)
-    both(ONEADMIN, *ALLOCATE)
-    both(ONEADMIN, "one.image.update", 0, LOOKALIKE, 1)
-    both(ONEADMIN, "one.group.update", 1, LOOKALIKE, 1)
-    both(ONEADMIN, "one.vm.deploy", 0, 0, False, -1, "")
-    both(ONEADMIN, "one.host.rename", 0, "other")
-    both(ONEADMIN, "one.cluster.allocate", "second")
-    both(ONEADMIN, "one.cluster.addhost", 100, 0)
-    both(ALICE, "one.vm.rename", 0, "web")
-    assert REFERENCES.count(old) == LEASES.count(old) == 0
-    old.raise_level()
-    zone.raise_level()  # new VMs get the hardware of the latest level
-    both(ALICE, *ALLOCATE)
-    both(ONEADMIN, "one.vm.action", "terminate", 1)
-    old.migrate()
-    both(ALICE, "one.vm.action", "terminate", 2)
 
 
 def test_vms_are_shown_without_parsing_or_sorting(zone, monkeypatch):

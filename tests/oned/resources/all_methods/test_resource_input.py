@@ -175,7 +175,7 @@ def test_only_its_author_sees_the_secret_in_a_url(inventory, url, shown):
     inventory.imported(oid)
     inventory(ALICE, "one.image.chmod", oid, -1, -1, -1, 1, *[-1] * 5)
     image = Image.load(inventory, oid)
-    image.template.set("PATH", url)  # as an update under 0.2 left it
+    image.template.set("PATH", url)  # A stored template may have it.
     inventory.write([image.update()])
     assert [path(ALICE), path(BOB), path(ONEADMIN)] == [url, shown, shown]
     listing = inventory(BOB, "one.imagepool.info", -2, -1, -1)
@@ -288,7 +288,7 @@ def test_quotas_are_exact_and_can_be_sent_back(inventory):
     limits = quotas.limits["VM"][""]
     found = [limits[name] for name in ("CPU", "MEMORY", "VMS", "RUNNING_CPU")]
     assert found == ["0.125", "2048", "4", "0.50"]
-    limits["VMS"] = "2.50"  # as 0.2 could store it
+    limits["VMS"] = "2.50"  # A stored quota may have a fraction.
     inventory.write([USERS.table.update(USERS.row(ALICE.uid, quotas))])
     shown = etree.fromstring(inventory(ALICE, "one.user.info", -1, False)).find("VM_QUOTA")
     send(inventory, "user.quota", etree.tostring(shown).decode())

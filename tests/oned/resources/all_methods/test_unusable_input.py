@@ -1,13 +1,10 @@
 """References that cannot be used, and changes that have no effect, get a warning."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.common import dangling
-from oned.model.tables.levels import Level
 from oned.resources.vms.model import Vm
-from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, new_call
 from tests.oned.resources.support.scheduling_zone import Zone, parse
 
 RANGE = "AR=[TYPE=ETHER, SIZE=8]"
@@ -132,13 +129,3 @@ def test_a_recursive_clone_does_not_miss_its_new_images(inventory):
     call = new_call(inventory, ALICE, "one.template.clone")
     METHODS.get(call.method).handler(call, 0, "copy", True)
     assert not call.warnings
-
-
-def test_the_default_security_group_is_not_missed_during_an_upgrade():
-    with closing(Known(Level.VMS)) as known:
-        known(ONEADMIN, "one.vn.allocate", parse(f"NAME=n VN_MAD=bridge BRIDGE=br0 {RANGE}"), -1)
-        before = known(ONEADMIN, "one.vn.info", 0, False)
-        known.raise_level()
-        for shown in (before, known(ONEADMIN, "one.vn.info", 0, False)):
-            assert "<SECURITY_GROUPS><![CDATA[0]]>" in shown
-            assert "TEMPLATE_WARNING" not in shown

@@ -396,7 +396,7 @@ def test_a_users_vector_is_not_taken_for_the_backup_settings(zone):
 
 @pytest.fixture(params=["gone", "lists others"])
 def stranded(zone, request):
-    """VM 0 as an earlier release could leave it: in a job that does not have it."""
+    """VM 0, stored as a member of a job that does not have it."""
     job = zone.job("1") if request.param == "lists others" else 3
     with zone.draft() as draft:
         vm = draft.edit(Vm, 0)

@@ -10,7 +10,6 @@ from oned.agent.protocol.firmware import SavedFirmware
 from oned.model.calls.failures import Failure
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.federation import renumbering
 from oned.resources.reactions import results
@@ -170,12 +169,3 @@ def test_state_that_a_host_could_not_restore_is_the_vms_error(zone):
     zone.answer(details={"unrestored": "No key fits"})
     assert zone.state() is State.POWEROFF
     assert zone.shown("USER_TEMPLATE/ERROR")[0].endswith("The disks are restored. No key fits")
-
-
-def test_a_zone_with_older_servers_makes_backups_that_those_can_restore():
-    zone = Backups(level=Level.FITNESS)
-    zone.boot(MACHINE)
-    zone.admin("vm.backup", 0, VAULT, False)
-    work = zone.order().order["work"]
-    assert not work.keys() & {"variables_kind", "tpm_of", "may_pause"}
-    assert b"hunter2" in b64decode(work["description"])

@@ -1,20 +1,16 @@
 """What is checked on which host, how answers are compared, and what is stored."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
-from oned.resources.catalogue import all_methods
 from oned.resources.checks import comparison, needs, plans
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import findings, reports
 from oned.resources.hosts.findings import FINDINGS, Findings
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
-from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ONEADMIN, new_call
 
 SPACE = {"total_mb": 9, "used_mb": 0, "free_mb": 9}
 REPORT = {"total_cpu": 100, "total_memory_kb": 1, "space": SPACE, "attributes": {}}
@@ -136,15 +132,6 @@ def test_findings_outlast_reports_but_not_their_host(known):
     assert not call.changes
     known(ONEADMIN, "one.host.delete", oid)
     assert not FINDINGS.find(known)
-
-
-def test_a_check_waits_for_the_upgrade_and_reports_do_not():
-    with closing(Known(level=Level.OPERATIONS)) as old:
-        oid = old(ONEADMIN, "one.host.allocate", "node", "kvm", "kvm", -1)
-        old.decide(reports.record, oid, REPORT)
-        assert Host.load(old, oid).template.get("WARNING") == "low"
-        assert all_methods().get("one.host.check").level == Level.SAFEGUARDS
-        old(ONEADMIN, "one.host.delete", oid)
 
 
 def test_dummy_and_offline_hosts_are_not_contacted(known):

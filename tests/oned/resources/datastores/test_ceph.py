@@ -1,11 +1,8 @@
 """Ceph datastores: their settings, the names and accounts of their volumes, and the orders."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import ERROR, MONITORED, Host
@@ -19,7 +16,7 @@ from tests.oned.resources.support.datastore_calls import (
     set_state,
     sources,
 )
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.storage_zone import (
     allocate,
     configure,
@@ -167,12 +164,6 @@ def test_a_bridge_that_is_down_is_skipped(zone):
 def test_the_disk_of_a_new_vm_is_no_orphan(zone):
     measure(zone, CEPH, orphans=[f"one-sys-{deploy(zone).oid}-3", "one-0-7-0"])
     assert Datastore.load(zone, CEPH).template.get("ORPHANS") == "one-0-7-0"
-
-
-@pytest.mark.parametrize("kind", ["DS_MAD=ceph", "TYPE=SYSTEM_DS"])
-def test_level_3_has_no_ceph(kind):
-    with closing(Known(Level.VMS)) as known, pytest.raises(Failure, match="level"):
-        add(known, f"{kind} {SETTINGS}")
 
 
 def test_rbd_disks_have_no_system_snapshots(zone):

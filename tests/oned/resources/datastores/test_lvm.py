@@ -1,14 +1,11 @@
 """LVM datastores: their settings, the names and accounts of their volumes, and the orders."""
 
-from contextlib import closing
-
 import pytest
 
 from oned import fsck
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts.model import MONITORED
 from oned.resources.images import Image
@@ -22,7 +19,7 @@ from tests.oned.resources.support.datastore_calls import (
     set_state,
     sources,
 )
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.storage_zone import allocate, open_order, prepared, ready, used
 
 IMAGES, CLONES, THICK_FILES, THIN_FILES, COPIES = range(100, 105)
@@ -191,11 +188,3 @@ def test_thin_or_thick_stays_while_a_datastore_has_images(zone):
     change = TemplateArgument.parse("LVM_THIN_ENABLE=no")
     with pytest.raises(Failure, match="LVM_THIN_ENABLE, TYPE and drivers must stay"):
         zone(ONEADMIN, "one.datastore.update", THIN_FILES, change, 1)
-
-
-@pytest.mark.parametrize("text", ["DS_MAD=lvm TM_MAD=lvm", FILES, "TYPE=SYSTEM_DS TM_MAD=lvm"])
-def test_it_needs_its_zone_level(text):
-    with closing(prepared(Known(level=Level.OPERATIONS))) as old:
-        add(old, "DS_MAD=fs TM_MAD=ssh", "plain")
-        with pytest.raises(Failure, match="once all servers of the zone know it"):
-            add(old, text)

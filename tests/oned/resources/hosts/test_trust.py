@@ -11,8 +11,6 @@ from contextlib import closing
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
-from oned.resources.catalogue import all_methods
 from oned.resources.hosts import ssh_keys
 from oned.resources.trust import scripts
 from oned.resources.trust.methods import SCAN
@@ -25,8 +23,8 @@ def key(seed):
 
 
 class Zone(Known):
-    def __init__(self, folder, level=Level.MAINTENANCE):
-        super().__init__(level)
+    def __init__(self, folder):
+        super().__init__()
         self.folder = folder
         self.filed = []
         self.contacted = set()
@@ -107,14 +105,6 @@ def test_only_administrators_manage_keys(zone):
     for method, *arguments in (("scan",), ("introduce",), ("forget",), ("trust", key("a"), True)):
         with pytest.raises(Failure, match="Only the group oneadmin"):
             zone(ALICE, f"one.host.{method}", "node", *arguments)
-
-
-def test_a_zone_at_level_7_introduces_hosts_but_stores_no_key(tmp_path):
-    (tmp_path / "new").mkdir()
-    with closing(Zone(tmp_path, Level.SHARED_FAULTS)) as old:
-        assert "<CAN_STORE>0<" in old(ONEADMIN, "one.host.scan", "new")
-        assert "<FAILURE>" not in old(ONEADMIN, "one.host.introduce", "new")
-    assert all_methods().get("one.host.trust").level == Level.MAINTENANCE
 
 
 def test_old_and_new_machines_get_each_others_keys_and_keep_other_lines(zone):

@@ -4,7 +4,6 @@ from contextlib import closing
 
 import pytest
 
-from oned.model.tables.levels import Level
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import disk_saveas
@@ -83,14 +82,3 @@ def test_a_cancelled_capture_is_discarded(zone):
 def test_the_user_is_warned_of_the_new_tpm(zone):
     (note,) = zone.decide(disk_saveas.caveats, Vm.load(zone, 0))
     assert "recovery key" in note
-
-
-def test_during_an_upgrade_disks_are_copied_in_turn_with_a_warning():
-    with closing(Backups(level=Level.FITNESS)) as zone:
-        zone.boot(UEFI, DISKS)
-        moments, variables = zone.decide(disk_saveas.caveats, Vm.load(zone, 0))
-        assert "different moments" in moments
-        assert "UEFI variables are not copied" in variables
-        zone(ALICE, "one.vm.savetemplate", 0, "gold")
-        assert zone.finish() == ["export-disk"] * 2
-        assert variables_at_boot(zone, GOLD) is None

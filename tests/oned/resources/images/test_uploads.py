@@ -1,15 +1,12 @@
 """An upload's two orders, and what quotas count at each stage."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.datastores import measurements
 from oned.resources.images import Image, uploads
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.storage_zone import (
     BOB,
     acquire,
@@ -113,15 +110,3 @@ def test_a_limited_download_gets_more_time(zone):
     allocate(zone, "PATH=http://a/b", caller=ONEADMIN)
     assert work(zone)["origin"]["reading"] == {"bytes_per_second": 256 << 10}
     assert open_order(zone, 0).order["timeout_seconds"] == 3600 + 4 * 256
-
-
-def test_level_3_refuses_what_release_0_2_would_ignore():
-    with closing(prepared(Known(Level.VMS))) as zone:
-        for text in (UPLOAD, f"PATH=/a MD5={'0' * 32}", "SIZE=1 PERSISTENT_TYPE=immutable"):
-            with pytest.raises(Failure, match="once all servers"):
-                allocate(zone, text)
-        with pytest.raises(Failure, match="once all servers"):
-            allocate(zone, "PATH=/a TYPE=KERNEL", datastore=2)
-        for text in ("COMPATIBLE_SYS_DS=0", "LIMIT_TRANSFER_BW=1M"):
-            with pytest.raises(Failure, match="once all servers"):
-                configure(zone, text)

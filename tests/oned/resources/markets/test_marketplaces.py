@@ -14,7 +14,7 @@ from oned.resources.markets import monitoring
 from oned.resources.markets.model import App, AppState, Marketplace
 from oned.resources.reactions import results
 from oned.template import Template
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, decided, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, decided, new_call
 from tests.oned.resources.support.storage_zone import (
     BOB,
     allocate,
@@ -73,22 +73,11 @@ def refused(zone, caller, method, *arguments):
     return error.value.text
 
 
-def test_a_new_or_upgraded_zone_has_nothing_to_contact(known):
-    older = Known(level=3)
-    older.raise_level()
-    for each in (known, older):
-        ((body,),) = each.rows("SELECT body FROM marketplace_pool")
-        public = Marketplace.parse(body)
-        assert (public.oid, public.name, public.state) == (0, "OpenNebula Public", 1)
-        assert monitoring.settings(public) is None
-    older.close()
-
-
-def test_from_app_waits_for_the_level():
-    older = prepared(Known(level=3))
-    with pytest.raises(Failure, match="FROM_APP works once all servers"):
-        allocate(older, "FROM_APP=0")
-    older.close()
+def test_a_new_zone_has_nothing_to_contact(known):
+    ((body,),) = known.rows("SELECT body FROM marketplace_pool")
+    public = Marketplace.parse(body)
+    assert (public.oid, public.name, public.state) == (0, "OpenNebula Public", 1)
+    assert monitoring.settings(public) is None
 
 
 @pytest.mark.parametrize(

@@ -1,14 +1,11 @@
 """IPv6 ranges, shared ranges and port ranges."""
 
-from contextlib import closing
-
 import pytest
 from pyone import bindings
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
-from tests.oned.resources.support.inventory import Inventory
 from tests.oned.resources.support.network_calls import shown, vn
 
 MAC = "02:00:0a:01:00:01"
@@ -128,25 +125,11 @@ def test_a_wrong_range_is_refused(inventory, text, reason):
         vn(inventory, "add_ar", 0, f"AR=[{text}]")
 
 
-def test_a_zone_with_older_servers_refuses_the_new_ranges():
-    texts = (
-        "TYPE=IP6",
-        "TYPE=IP4, IP=10.1.0.1, SHARED=YES",
-        "TYPE=ETHER, PORT_START=1, PORT_SIZE=1",
-    )
-    with closing(Inventory(level=3)) as zone:
-        for text in texts:
-            with pytest.raises(Failure, match="once all servers"):
-                vn(zone, "add_ar", 0, f"AR=[{text}, SIZE=1]")
-
-
-@pytest.mark.parametrize("level", [3, 4])
-def test_a_stored_template_with_a_stale_ipv6_address_still_works(level):
+def test_a_stored_template_with_a_stale_ipv6_address_still_works(inventory):
     text = "NAME=a CPU=1 MEMORY=1 NIC=[NETWORK_ID=0, IP6_GLOBAL=2001:db8::1]"
-    with closing(Inventory(level=level)) as zone:
-        zone(ALICE, "one.template.allocate", TemplateArgument.parse(text))
-        zone(ALICE, "one.template.instantiate", 0, "", True, TemplateArgument.parse(""), False)
-        assert "IP6_GLOBAL" not in zone(ALICE, "one.vm.info", 0, False)
+    inventory(ALICE, "one.template.allocate", TemplateArgument.parse(text))
+    inventory(ALICE, "one.template.instantiate", 0, "", True, TemplateArgument.parse(""), False)
+    assert "IP6_GLOBAL" not in inventory(ALICE, "one.vm.info", 0, False)
 
 
 def test_a_draining_range_leases_only_what_is_asked_for(inventory):

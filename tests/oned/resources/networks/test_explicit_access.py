@@ -1,15 +1,11 @@
 """EXPLICIT_ACCESS keeps rules and VDCs for all networks from covering a network."""
 
-from contextlib import closing
-
 import pytest
 
 from oned import fsck
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources.networks.model import CLOSED
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
-from tests.oned.resources.support.inventory import Inventory
 from tests.oned.resources.support.network_calls import shown, vn
 
 REPLACE, APPEND = 0, 1
@@ -46,12 +42,3 @@ def test_permissions_still_count_and_the_row_goes_with_the_network(inventory):
     assert (is_open(inventory), CLOSED.count(inventory)) == (True, 1)
     inventory(ONEADMIN, "one.vn.delete", 0)
     assert CLOSED.count(inventory) == 0
-
-
-def test_it_waits_for_the_level():
-    with closing(Inventory(level=Level.SAFEGUARDS)) as zone:
-        with pytest.raises(Failure, match="EXPLICIT_ACCESS = YES"):
-            vn(zone, "update", 0, "EXPLICIT_ACCESS=YES", APPEND)
-        with pytest.raises(Failure, match="EXPLICIT_ACCESS = YES"):
-            zone.network("NAME=n VN_MAD=bridge EXPLICIT_ACCESS=YES")
-        assert is_open(zone)

@@ -58,17 +58,13 @@ def apply(draft, model, step, vm) -> None:
 
 
 @settings(deadline=None, max_examples=60)
-@given(SHAPES, st.lists(st.lists(STEP, min_size=1, max_size=3), min_size=12, max_size=16), SMALL)
-def test_overlapping_ranges_give_every_free_address_in_turn(shapes, entries, raised_at):
+@given(SHAPES, st.lists(st.lists(STEP, min_size=1, max_size=3), min_size=12, max_size=16))
+def test_overlapping_ranges_give_every_free_address_in_turn(shapes, entries):
     model = Naive(shapes)
-    with closing(Known(level=3)) as zone:
+    with closing(Known()) as zone:
         with zone.draft() as draft:
             draft.insert(Network(name="a", ranges=Naive(shapes).ranges))
-        for number, steps in enumerate(entries):
-            if number == raised_at:
-                zone.raise_level()
-            if number == raised_at + 3:
-                zone.migrate()
+        for steps in entries:
             with zone.draft() as draft:
                 for step in steps:
                     apply(draft, model, *step)

@@ -56,16 +56,6 @@ def test_a_wrong_link_is_refused(zone, text, reason):
         zone.add(text)
 
 
-def test_level_3_keeps_bridges_and_refuses_the_rest():
-    with closing(Networks(level=3)) as zone:
-        zone.update(
-            "PHYDEV=eth2", zone.add("VN_MAD=bridge PHYDEV=eth1 VLAN_ID=0 CVLANS=NO CONF=NO")
-        )
-        for text in ("VN_MAD=fw", "MTU=9000", "INBOUND_AVG_BW=1"):
-            with pytest.raises(Failure, match=text.partition("=")[0]):
-                zone.update(text)
-
-
 def test_an_automatic_id_is_none_that_a_vm_may_use(zone):
     zone.add(f"{VLAN} VLAN_ID=4 AR=[TYPE=ETHER, SIZE=1, VLAN_ID=2]")
     zone.start(NIC)

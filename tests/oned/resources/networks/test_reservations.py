@@ -132,15 +132,14 @@ def test_it_can_be_deleted_after_its_parent(inventory):
     assert used(inventory) == 0
 
 
-def test_the_first_free_block_is_found_among_overlapping_ranges_and_unmigrated_leases():
+def test_the_first_free_block_is_found_among_overlapping_ranges():
     chance, spans = Random(1), (range(10, 14), range(20, 50), range(5, 60))
-    with closing(Inventory(level=3)) as zone:
+    with closing(Inventory()) as zone:
         for span in spans[1:]:
             vn(zone, "add_ar", 0, f"AR=[TYPE=IP4, IP=10.0.0.{span.start}, SIZE={len(span)}]")
         taken, blocks = {12, 25, 52}, {}
         for last in taken:
             vn(zone, "hold", 0, f"LEASES=[IP=10.0.0.{last}]")
-        zone.raise_level()
         for number in range(100):
             size = chance.randint(1, 9)
             options = (set(span[at : at + size]) for span in spans for at in range(len(span)))

@@ -8,11 +8,10 @@ from lxml import etree
 from oned.model.calls.failures import Code, Failure
 from oned.model.calls.slices import at_once
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.secgroups import enforcement, shares, vm_rules
 from oned.resources.secgroups.compiled import Compiler
 from oned.resources.vms.network import closed_nics
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.hotplug_zone import Zone
 from tests.oned.resources.support.storage_zone import BOB
 
@@ -195,21 +194,6 @@ def test_a_bridge_network_is_not_filtered(zone):
     assert "applies no security groups" in zone.shown(".//TEMPLATE_WARNING", "vn")[0]
     assert zone.status() == ("UPDATED_VMS", "not filtered")
     assert not enforcement.hosts(zone)
-
-
-def test_an_upgraded_zone_gets_the_default_group_with_its_vms():
-    with closing(Known(Level.VMS)) as zone:
-        text = "NAME=a VN_MAD=bridge AR=[TYPE=ETHER, SIZE=2]"
-        zone(ONEADMIN, "one.vn.allocate", parse(text), -1)
-        zone(ONEADMIN, "one.vm.allocate", parse("CPU=1 MEMORY=1 NIC=[NETWORK_ID=0]"), True)
-        for item in ("SECURITY_GROUPS=100", "FILTER_IP_SPOOFING=YES"):
-            with pytest.raises(Failure, match=item.partition("=")[0]):
-                zone(ONEADMIN, "one.vn.update", 0, parse(item), 1)
-        zone.raise_level()
-        zone.migrate()
-        group = etree.fromstring(zone(ALICE, "one.secgroup.info", 0, False))
-        assert group.xpath("UPDATED_VMS/ID/text()") == ["0"]
-        assert group.xpath("TEMPLATE/RULE/PROTOCOL/text()") == ["ALL", "ALL"]
 
 
 CLOSED = "FIREWALL: The NICs are closed, because the host has no room"

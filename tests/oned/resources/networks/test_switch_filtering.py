@@ -10,10 +10,10 @@ from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.slices import at_once
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
+from oned.resources.networks import Network
 from oned.resources.secgroups import enforcement, shares
 from oned.resources.secgroups.compiled import Compiler
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 from tests.oned.resources.support.network_zone import NIC, Networks
 
 parse = TemplateArgument.parse
@@ -60,22 +60,19 @@ def test_a_new_network_is_filtered_and_updates_keep_that(zone, text, expected):
     assert zone.setting() == expected
 
 
-def test_a_network_of_an_earlier_level_stays_as_it_is():
+def test_a_stored_network_without_the_setting_stays_as_it_is(known):
     def shown(path):
-        return etree.fromstring(zone(ONEADMIN, "one.vn.info", 0, False)).findtext(path, "")
+        return etree.fromstring(known(ONEADMIN, "one.vn.info", 0, False)).findtext(path, "")
 
-    with closing(Known(Level.OPERATIONS)) as zone:
-        zone(ONEADMIN, "one.vn.allocate", parse(f"NAME=a {OVS} FILTER_IP_SPOOFING=YES"), -1)
-        with pytest.raises(Failure, match="OVS_FILTERING = YES"):
-            zone(ONEADMIN, "one.vn.update", 0, parse(ON), 1)
-        zone.raise_level()
-        zone.migrate()
-        zone(ONEADMIN, "one.vn.update", 0, parse("DNS=192.0.2.1"), 1)
-        zone(ONEADMIN, "one.vn.add_ar", 0, parse(RANGE))
-        assert not shown("TEMPLATE/OVS_FILTERING")
-        assert "without OVS_FILTERING = YES applies no" in shown("TEMPLATE/TEMPLATE_WARNING")
-        zone(ONEADMIN, "one.vn.update", 0, parse(ON), 1)
-        assert not shown("TEMPLATE/TEMPLATE_WARNING")
+    known(ONEADMIN, "one.vn.allocate", parse(f"NAME=a {OVS} FILTER_IP_SPOOFING=YES"), -1)
+    with known.draft() as draft:
+        draft.edit(Network, 0).template.remove("OVS_FILTERING")
+    known(ONEADMIN, "one.vn.update", 0, parse("DNS=192.0.2.1"), 1)
+    known(ONEADMIN, "one.vn.add_ar", 0, parse(RANGE))
+    assert not shown("TEMPLATE/OVS_FILTERING")
+    assert "without OVS_FILTERING = YES applies no" in shown("TEMPLATE/TEMPLATE_WARNING")
+    known(ONEADMIN, "one.vn.update", 0, parse(ON), 1)
+    assert not shown("TEMPLATE/TEMPLATE_WARNING")
 
 
 @pytest.mark.parametrize("settings", ["", "VNET_RESTRICTED_ATTR = PHYDEV"])
@@ -108,12 +105,10 @@ def test_a_tenants_network_follows_its_template(zone, preset, expected):
 
 
 @pytest.mark.parametrize("vector", ["NIC=[NETWORK_ID=1, {}]", f"{NIC} NIC_DEFAULT=[{{}}]"])
-@pytest.mark.parametrize(
-    ("level", "wanted", "expected"), [(Level.SAFEGUARDS, OFF, True), (Level.OPERATIONS, ON, False)]
-)
-def test_a_nic_cannot_override_its_network(vector, level, wanted, expected):
-    with closing(Switches(level=level)) as zone:
-        zone.add(OVS, ALICE.uid)
+@pytest.mark.parametrize(("setting", "wanted", "expected"), [(ON, OFF, True), (OFF, ON, False)])
+def test_a_nic_cannot_override_its_network(vector, setting, wanted, expected):
+    with closing(Switches()) as zone:
+        zone.add(f"{OVS} {setting}", ALICE.uid)
         zone.start(vector.format(wanted))
         assert bool(zone.ruleset()["ports"]) == expected
 

@@ -1,15 +1,12 @@
 """Virtual routers, with the hosts' answers given by the test."""
 
-from contextlib import closing
-
 import pytest
 
 from oned import fsck
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources.networks.router_ports import PORTS
 from tests.oned.resources.support import scheduling_zone
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 from tests.oned.resources.support.scheduling_zone import parse
 
 PLAIN, FLOATING = "NIC=[NETWORK_ID=0]", "NIC=[NETWORK_ID=0, FLOATING_IP=YES]"
@@ -83,18 +80,6 @@ def test_a_floating_address_alone_fits_a_quota_of_one_lease(zone):
     assert (zone.leases(), zone.miscounted()) == ((1, 0, 1), [])
     zone.router("detachnic", 0), zone.run()
     assert zone.leases() == (0, 0, 0)
-
-
-def test_the_leases_that_release_0_3_counted_are_refunded():
-    with closing(Known(Level.OPERATIONS)) as known:
-        zone = prepared(known)
-        zone.start(ONLY)
-        assert (zone.leases(), zone.miscounted()) == ((1, 0, 3), [])
-        known.raise_level()
-        zone.call("vm.action", "terminate-hard", 1), zone.run()
-        assert (zone.leases(), zone.miscounted()) == ((1, 0, 2), [])
-        known.migrate()
-        assert (zone.leases(), zone.miscounted()) == ((1, 0, 1), [])
 
 
 def test_a_user_cannot_mark_a_lease_as_free(zone):

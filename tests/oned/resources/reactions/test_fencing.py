@@ -1,6 +1,5 @@
 """The decisions of fencing and failover, with the hosts' answers given by the test."""
 
-from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -10,7 +9,6 @@ from oned.agent.formats import mount_table
 from oned.config.settings import HaSettings
 from oned.model.calls.failures import Failure
 from oned.model.tables import orders
-from oned.model.tables.levels import Level
 from oned.resources.hosts import fences, records
 from oned.resources.hosts.model import Host
 from oned.resources.reactions import results
@@ -19,8 +17,7 @@ from oned.resources.reactions.fencing.silence import Silence
 from oned.resources.vms.ha import autostart
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.zone.restores import takeovers
-from tests.oned.resources.support.decisions import ONEADMIN, Known
-from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, Zone, parse
+from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, Zone
 
 
 @pytest.fixture
@@ -337,11 +334,3 @@ def test_wrong_settings_are_refused(zone, kind, text, message):
     zone.deploy()
     with pytest.raises(Failure, match=message):
         zone.update(kind, text)
-
-
-def test_a_policy_is_refused_until_all_servers_know_it():
-    with closing(Known(Level.VMS)) as known:
-        with pytest.raises(Failure, match="HA_POLICY"):
-            known(ONEADMIN, "one.cluster.update", 0, parse("HA_POLICY=RESTART"), 1)
-        with pytest.raises(Failure, match="HA_POLICY"):
-            known(ONEADMIN, "one.vm.allocate", parse("CPU=1 MEMORY=64 HA_POLICY=RESTART"), True)

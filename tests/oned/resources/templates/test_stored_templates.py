@@ -1,4 +1,4 @@
-"""What release 0.2 stored and made VMs from still works, even if no call may add it."""
+"""What a stored template has and VMs were made from still works, even if no call may add it."""
 
 import pytest
 from lxml import etree

@@ -20,8 +20,8 @@ ALWAYS = (-1, -1, -1, -1)
 
 
 @pytest.fixture
-def cloud(request):
-    with closing(Known(level=getattr(request, "param", 4))) as known:
+def cloud():
+    with closing(Known()) as known:
         known.now, known.config = START, parse_config(PRICES)
         yield Cloud(known)
 
@@ -169,22 +169,6 @@ def test_the_work_for_a_period_does_not_grow_with_other_records(cloud):
     for _ in range(40):
         restart(cloud)
     assert steps() < before + 40
-
-
-@pytest.mark.parametrize("cloud", [3], indirect=True)
-def test_records_from_before_the_upgrade_are_accounted(cloud):
-    cloud.start()
-    cloud.start()
-    cloud.create()
-    for _ in range(20):
-        restart(cloud)
-    cloud.known.raise_level()
-    with pytest.raises(Failure, match="data migration"):
-        accounted(cloud, "SEQ")
-    after(cloud, 1, "chown", 1, 0, 0)
-    cloud.known.migrate()
-    after(cloud, 1)
-    assert billed(cloud, "VMID UID HOURS RHOURS") == ["0 2 42 22", "1 2 41 41", "1 0 1 1"]
 
 
 def test_a_bill_stays_until_its_month_is_calculated_again(cloud):

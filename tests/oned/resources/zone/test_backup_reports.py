@@ -3,7 +3,7 @@
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables import backup_report, levels, zone_history
+from oned.model.tables import backup_report, zone_history
 from oned.server.probes.backups import NIGHTLY_FILE, Backups
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 
@@ -38,12 +38,9 @@ def test_a_bad_deadline_is_refused(inventory, deadline):
         inventory(ONEADMIN, METHOD, 0, deadline, False)
 
 
-def test_it_needs_an_administrator_and_the_level(inventory):
+def test_it_needs_an_administrator(inventory):
     with pytest.raises(Failure, match="ADMIN ZONE"):
         inventory(ALICE, METHOD, 0, "", True)
-    inventory.write(levels.reached(levels.Level.FITNESS))
-    with pytest.raises(Failure, match="Reporting backups"):
-        inventory(ONEADMIN, METHOD, 0, "", True)
 
 
 def test_a_restored_zone_forgets_the_report(inventory):

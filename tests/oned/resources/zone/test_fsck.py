@@ -3,14 +3,10 @@
 import pytest
 
 from oned import fsck
-from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.failures import Failure
 from oned.model.tables import repairs
-from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.storage import tables
 from tests.oned.resources.support.busy_zone import DONE, HELD, WEB, Zone
-from tests.oned.resources.support.decisions import ONEADMIN, Known
-from tests.oned.resources.support.inventory import Inventory
 from tests.oned.resources.support.scheduling_zone import parse
 
 
@@ -168,25 +164,8 @@ def test_a_healthy_zone_has_no_findings(zone):
     assert zone.findings() == []
 
 
-@pytest.mark.parametrize("level", [1, 2, 3, 4])
-def test_a_new_zone_has_no_findings(level):
-    known = Known(level)
+def test_a_new_zone_has_no_findings(known):
     assert fsck.check(known) == []
-    known.close()
-
-
-def test_a_zone_of_the_former_release_has_none_while_it_is_migrated():
-    known = Inventory(level=3)
-    for text in ("GRAPHICS=[TYPE=VNC]", "DISK=[IMAGE_ID=2]"):
-        vm = known.vm(f"DISK=[IMAGE_ID=0] NIC=[NETWORK_ID=0] {text}")
-        known(ONEADMIN, "one.vm.deploy", vm.oid, 0, False, 0, "")
-    assert fsck.check(known) == []
-    known.raise_level()
-    while unfinished := PROGRESS.find(known):
-        assert fsck.check(known) == []
-        known.decide(DATA_MIGRATIONS[unfinished[0].name].advance, 1)
-    assert fsck.check(known) == []
-    known.close()
 
 
 @pytest.mark.parametrize("expected", REVERSIBLE)

@@ -7,7 +7,7 @@ import pytest
 from oned.model import activation, comparison
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
-from oned.model.tables import attributes
+from oned.model.tables import attributes, levels
 from oned.resources.images import Image
 from oned.resources.vms.methods import due_actions
 from oned.resources.vms.model import Vm
@@ -309,12 +309,12 @@ def test_an_operation_that_has_gone_on_is_not_repeated(zone):
     assert (zone.where(), zone.kinds(), Vm.load(zone.known, 0).lock) == (("RUNNING", "a"), {}, None)
 
 
-def test_a_vm_from_before_records_is_not_ended_if_its_volumes_may_remain():
-    zone = RestoredZone(Known(level=6))
+def test_a_vm_from_before_records_is_not_ended_if_its_volumes_may_remain(zone):
     zone.deploy("", CEPH)
+    zone.known.write(levels.reached(levels.Level.FITNESS))
     zone.restore(zone.back_up())
+    zone.known.write(levels.reached(levels.LATEST))
     assert zone.compare() == {0: "missing"}
-    zone.known.close()
 
 
 @with_any_evidence
@@ -342,21 +342,4 @@ def test_an_import_and_a_zone_without_hosts_keep_their_counters(zone):
     with zone.known.draft() as draft:
         draft.put(attributes.ROWS, activation.Import().row())
     assert not zone.restore(zone.back_up()).has_hosts
-    for known in (Known(), Known(level=1)):
-        assert not known.decide(lambda call: precautions.take(Draft(call), Future())).has_hosts
-        known.close()
-
-
-@pytest.mark.parametrize("level", [4, 6])
-def test_a_backup_of_an_older_level_is_compared(level):
-    zone = RestoredZone(Known(level=level))
-    zone.deploy("", LOCAL)
-    backup = zone.back_up()
-    zone.known.raise_level()
-    zone.known.migrate()
-    later = zone.deploy(GUEST.format(1, 6001))
-    zone.lose_database(backup)
-    migrated = {0: "changed"} if level == 4 else {}  # Level 5 adds to a volatile disk.
-    assert zone.compare() == {**migrated, later: "later"}
-    assert_taken(zone, 1, 6001)
-    zone.known.close()
+    assert not Known().decide(lambda call: precautions.take(Draft(call), Future())).has_hosts
