@@ -125,7 +125,7 @@ def test_other_settings_and_comments_are_kept(machine, saved):
     machine.configure("fireedge")
     text, settings = path.read_text(), machine.settings("fireedge")
     assert "# Edited by hand: größer\nport: 8080   # behind a proxy\n" in text
-    assert 'one_xmlrpc: "http://127.0.0.1:2633/RPC2"  # the API\napi_timeout: 120_000\n' in text
+    assert 'one_xmlrpc: "http://127.0.0.1:2633/RPC2" # the API\napi_timeout: 120_000\n' in text
     assert "\n\n# How users log in\nauth: 'remote'\n" in text
     assert settings["default_zone"]["id"] == 100
     assert path.stat().st_mode & 0o777 == 0o644
@@ -134,12 +134,33 @@ def test_other_settings_and_comments_are_kept(machine, saved):
 
 
 @pytest.mark.parametrize(
+    "text",
+    [
+        "# Only a comment\n",
+        "# Licence\n\n---\n# Levels\n:log:\n    :level: :info\n    :to: syslog\n",
+        ":hosts:\n  - a  # first\n  - b\n\n# The end\n",
+    ],
+)
+def test_new_settings_follow_the_unchanged_text(machine, text):
+    path = machine.etc / "oneflow-server.conf"
+    path.write_text(text)
+    machine.configure("oneflow")
+    assert path.read_text().startswith(f'{text}:host: "127.0.0.1"\n')
+
+
+def test_a_mapping_keeps_its_other_items(machine):
+    (machine.etc / "fireedge-server.conf").write_text("default_zone:\n  id: 0\n  mine: 1\n")
+    machine.configure("fireedge")
+    assert machine.settings("fireedge")["default_zone"].items() > {("id", 100), ("mine", 1)}
+
+
+@pytest.mark.parametrize(
     ("text", "cause"),
     [
         ("port: 1\nsecret: 'hush\n", "not valid YAML"),
         ("- a\n", "must consist of settings"),
-        ("{port: 1}\n", "cannot be edited"),
-        ("one_xmlrpc: &a old\nother: *a\n", "cannot be edited"),
+        ("secret: hush\nsecret: hush\n", "write each setting once"),
+        ("default_zone: &a {id: 0}\nother: *a\n", "cannot be edited"),
     ],
 )
 def test_a_file_that_cannot_be_edited_changes_nothing(machine, text, cause):

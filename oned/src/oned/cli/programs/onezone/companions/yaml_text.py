@@ -1,11 +1,20 @@
 """Changes top-level settings of a YAML file, and keeps its comments and other settings."""
 
+import io
 import json
+import re
+import sys
 from collections.abc import Mapping
+from contextlib import suppress
 
-import yaml
+lazy import yaml
+lazy from ruamel.yaml import YAML, YAMLError
 
 from oned.base.errors import ConfigError
+
+_HEAD = re.compile(r"\A(?:(?:---)? *(?:#.*)?\n)*")
+"""The first comments, which ruamel.yaml drops if ``---`` or no setting follows them."""
+_INDENT = re.compile(r"^ +(?=[^\s#])", re.MULTILINE)
 
 
 def load(text: str, name: str) -> dict[str, object]:
@@ -30,44 +39,42 @@ def load(text: str, name: str) -> dict[str, object]:
 
 
 def with_settings(text: str, wanted: Mapping[str, object], name: str) -> str:
-    """Return ``text`` with the ``wanted`` values. Missing settings are appended.
+    """Return ``text`` with the ``wanted`` values. A mapping keeps the items that only the file has.
 
     Raises:
         ConfigError: the text is not a YAML mapping, or the edit would change another setting.
     """
     old = load(text, name)
-    changed = {key: value for key, value in wanted.items() if old.get(key) != value}
-    root = yaml.compose(text, yaml.SafeLoader)
-    for key, value in reversed(root.value if root and old else []):
-        if key.value in changed:
-            written = f": {_one_line(changed[key.value])}"
-            text = text[: key.end_mark.index] + written + text[_end(value, text) :]
-    for key, value in changed.items():
-        if key not in old:
-            text += "\n" if text and not text.endswith("\n") else ""
-            text += f"{key}: {_one_line(value)}\n"
-    try:
-        if load(text, name) == old | changed:
-            return text
-    except ConfigError:
-        pass
+    new = old | dict(wanted)
+    for key, value in wanted.items():
+        if isinstance(value, dict) and isinstance(items := old.get(key), dict):
+            new[key] = items | value
+    if not (changed := {key: value for key, value in wanted.items() if old.get(key) != new[key]}):
+        return text
+    with suppress(YAMLError, ConfigError):
+        if load(edited := _edit(text and text.removesuffix("\n") + "\n", changed), name) == new:
+            return edited
     raise ConfigError(
-        f"{name} cannot be edited: write {', '.join(changed)} at the start of a line, without"
-        " anchors, braces around the file or '...' at its end"
+        f"{name} cannot be edited: write each setting once, at the start of a line, and give"
+        f" {', '.join(changed)} no anchor"
     )
 
 
-def _one_line(value: object) -> str:
-    """Format a value as one line of JSON, which is also valid YAML."""
-    return json.dumps(value, ensure_ascii=False)
-
-
-def _end(node: yaml.Node, text: str) -> int:
-    """Return the index in ``text`` at which the value ``node`` ends.
-
-    For a block, PyYAML's own end mark lies after the comments that follow it.
-    """
-    if isinstance(node, yaml.CollectionNode) and not node.flow_style:
-        last = node.value[-1]
-        return _end(last[1] if isinstance(node, yaml.MappingNode) else last, text)
-    return len(text[: node.end_mark.index].rstrip())
+def _edit(text: str, values: Mapping[str, object]) -> str:
+    """Return ``text`` with these settings, and with the comments and indentation that it has."""
+    editor = YAML()
+    editor.preserve_quotes, editor.width = True, sys.maxsize
+    body = _HEAD.sub("", text)
+    indent = min(map(len, _INDENT.findall(body)), default=2)
+    editor.indent(mapping=indent, sequence=indent + len("- "), offset=indent)
+    settings = editor.load(body) or {}
+    for key, value in values.items():
+        quoted = editor.load(json.dumps(value, ensure_ascii=False))  # "no" is text in any YAML
+        if isinstance(value, dict) and isinstance(items := settings.get(key), dict) and items:
+            last = list(items)[-1]  # It holds the comments that follow the mapping.
+            items.update(quoted)
+            items.move_to_end(last)
+        else:
+            settings[key] = quoted
+    editor.dump(settings, output := io.StringIO())
+    return text.removesuffix(body) + output.getvalue()
