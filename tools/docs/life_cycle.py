@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator
 from inspect import getdoc
 
+from oned.model.tables.levels import FLOOR
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import KINDS, Operation
 from oned.resources.vms.lifecycle.declaration import Shown
@@ -38,7 +39,9 @@ def _operation(operation: type[Operation]) -> Iterator[str]:
         yield f"- Can lead to: {_names(kind.ends_in)}"
     if kind.replaces:
         yield f"- Interrupts: {', '.join(kind.replaces)}"
-    yield from (f"- Zone level: {kind.level:d}", "")
+    if kind.level > FLOOR:
+        yield f"- Zone level: {kind.level:d}"
+    yield ""
     if operation.STEPS:
         yield from _table(
             ("step", "state", "failure state", "work"),

@@ -52,12 +52,6 @@ MUTANTS = (
         runs=f"{_MIGRATIONS}_progress_is_stored_with_each_batch",
     ),
     Mutant(
-        "new-format-below-its-level",
-        "Until the level rises, the previous release can read every order.",
-        (Edit(f"{_LIFECYCLE}.store", "order if has_rows else", "order if True else"),),
-        runs=f"{_OPERATIONS}_every_situation_of_level_3_ends_alike_after_the_level_rises",
-    ),
-    Mutant(
         "placed-beside-a-retired-placement",
         "A VM returns to a host only after its earlier copy there is removed.",
         (Edit(f"{_LIFECYCLE}.run", "if existing and existing.role == Role.RETIRED:", "if False:"),),

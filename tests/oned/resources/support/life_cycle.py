@@ -7,8 +7,7 @@ from itertools import product
 from lxml import etree
 
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables import levels, orders
-from oned.model.tables.levels import Level
+from oned.model.tables import orders
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import Host, reports
 from oned.resources.reactions import results
@@ -73,11 +72,8 @@ class Cloud:
         self.known.decide(results.finish, row, {"outcome": outcome, **values})
 
     def clean_up(self, outcome="done", *, oid=0):
-        if levels.of(self.known) < Level.OPERATIONS:
-            self.answer("cleanup", outcome, oid=oid, running=False)
-        else:
-            self.answer("release", oid=oid, running=False)
-            self.answer("delete", outcome, oid=oid, running=False)
+        self.answer("release", oid=oid, running=False)
+        self.answer("delete", outcome, oid=oid, running=False)
 
     def create(self, text=SMALL) -> int:
         return self.known(ALICE, "one.vm.allocate", TemplateArgument.parse(text), False)

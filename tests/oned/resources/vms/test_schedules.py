@@ -1,7 +1,6 @@
 """Scheduled actions run once, at their times, and with their user's rights."""
 
 import re
-from contextlib import closing
 from dataclasses import replace
 from datetime import datetime
 
@@ -9,13 +8,12 @@ import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, SCHEMA, SNAPSHOT_ACTIONS
 from oned.resources.vms.methods import actions, due_actions
 from oned.resources.vms.schedules import reading, recurrence, repair
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, Repeat, ScheduledAction
-from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, new_call
 from tests.oned.resources.support.life_cycle import SMALL, Cloud
 
 NOW, HOUR = 1_700_000_000, 3600
@@ -363,11 +361,6 @@ def test_only_pending_actions_count_for_the_limit(zone):
     zone.tick()
     zone.add(HOURLY)
     assert zone.vm().sched_actions == set(range(1, ACTIONS_MAX + 1))
-
-
-def test_level_3_has_no_actions():
-    with closing(Known(Level.VMS)) as known, pytest.raises(Failure, match="once all servers"):
-        Cloud(known).create(f"{SMALL} SCHED_ACTION=[{HOURLY}]")
 
 
 @pytest.mark.parametrize("name", SCHEMA.fields["ACTION"].words)

@@ -128,8 +128,7 @@ def _with_formats(
     file is never probed, because a guest can write any header into a raw disk.
 
     Raises:
-        Failed: the domain has an ``obstacle``, or the order comes from an older release that
-            cannot record corrections.
+        Failed: the domain has an ``obstacle``.
     """
     disks = dict(work["disks"])
     defined = {
@@ -142,10 +141,6 @@ def _with_formats(
         raise Failed(problem)
     formats = used_formats(domain, defined)
     for device, used in formats.items():
-        if "as_defined" not in work:
-            disk = disks[device]
-            problem = f"The guest uses {disk['name']} as {used}, not as {disk['format']}"
-            raise Failed(f"{problem}. Finish the zone's upgrade first")
         disks[device] = {**disks[device], "format": used}
     findings["formats"] = formats
     return {**work, "disks": disks}

@@ -1,7 +1,7 @@
 """Keeps the UEFI variables in a VM's directory current while its domain writes them elsewhere.
 
-Such a *stray* file is usually in libvirt's own folder. Guests of OpenNebula have one, and those
-that release 0.6 has booted on libvirt up to 8.4. A domain keeps its file until it stops, also
+Such a *stray* file is usually in libvirt's own folder. Guests of OpenNebula have one, and so do
+domains without a ``<loader>`` on libvirt up to 8.4. A domain keeps its file until it stops, also
 through a suspension or a migration. So a changed stray is copied before and after each order, and
 with each report. The next boot uses the copy.
 """

@@ -219,6 +219,7 @@ class Boot(_BootOptions):
 
     ``context`` has the variables of ``context.sh`` for the CD in the file ``context_disk``; there
     is none when that is empty. They and ``xml`` may be secret.
+    ``bridges`` counts only in a stored order whose machine has no ``nics``. Others have it empty.
     ``initial_tpm`` is the encrypted state from a backup, for a TPM that has none yet.
     ``pci_devices`` has the expected vendor, device and class by address.
     """
@@ -243,7 +244,7 @@ class Control(_ControlOptions):
     reboot    ask the guest to reboot
     reset     press the reset button
     inspect   nothing: like every order it cancels the VM's earlier ones, and says whether it runs
-    cleanup   destroy the domain and delete the directory
+    cleanup   destroy the domain and delete the directory; only in stored orders
 
     With ``wake``, an inspection also resumes a paused or sleeping domain.
     """

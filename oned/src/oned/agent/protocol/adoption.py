@@ -39,7 +39,7 @@ class AdoptVm(_AdoptVmOptions):
         former_directory: where the ``front_ends`` have the files of a stored VM; or empty.
         memory: the VM's MEMORY, for its system snapshots.
         as_defined: the devices that get their format from the domain's definition even if the
-            guest is not running. Without this item, the leader would not record another format.
+            guest is not running.
         checkpoint: the volume that may hold the guest's memory.
         last_host: the host on which a stopped or undeployed VM ran, if it is another one.
     """

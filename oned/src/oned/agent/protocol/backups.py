@@ -16,7 +16,7 @@ DESCRIPTION = "vm.xml"
 """Holds the VM's XML in base64."""
 
 RECORD = "vm.record"
-"""Holds the VM's sealed record. Older backups have none."""
+"""Holds the VM's sealed record. A backup may lack it."""
 
 DUMMY_SOURCE = "dummy-backup-id"
 """The source of a backup that has no files."""

@@ -6,7 +6,7 @@ import json
 from typing import NamedTuple, TypedDict
 
 FIRMWARE = "vm.firmware"
-"""Holds a ``SavedFirmware``. Older backups, and those of VMs without such state, have none."""
+"""Holds a ``SavedFirmware``. A backup may lack it, as that of a VM without such state does."""
 
 LENGTH_MAX = 900_000
 """The most characters of that file. A TPM's state has less than 200 KiB, and typically 5."""

@@ -67,7 +67,7 @@ def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
     with Draft(call) as draft:
         vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, "backup")))
         backup_queue.request(draft, vm, datastore_id, reset=reset)
-        call.warn(*pauses.notes(call, vm, settings.selected(vm)))
+        call.warn(*pauses.notes(vm, settings.selected(vm)))
         lifecycle.start(draft, vm, BackUp())
     return oid
 

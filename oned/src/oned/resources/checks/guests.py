@@ -58,7 +58,7 @@ def _samples(call: Call, host: Host) -> Iterator[tuple[str, Vm]]:
     for feature, text in _SAMPLES.items():
         vm = Vm(oid=0, name="trial", stime=0, template=Template.parse(f"CPU=1 MEMORY=128 {text}"))
         hardware.resolve(vm, "trial")
-        hardware.prefer_q35(call, vm)
+        hardware.prefer_q35(vm)
         vm = defaults.as_deployed(call, vm, host)
         try:
             domain.check(call, vm)

@@ -98,7 +98,7 @@ def _load(call: Call, oid: int, created: Kind) -> Vm:
     """
     vm = call.load(Vm, oid)
     call.authorize(needs(lifecycle.right(call, "disk-saveas"), vm, Vm.KIND), create(created))
-    call.warn(*disk_saveas.caveats(call, vm))
+    call.warn(*disk_saveas.caveats(vm))
     return vm
 
 

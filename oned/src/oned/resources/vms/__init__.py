@@ -6,7 +6,8 @@ which is stored as one transaction, and refuses a request by raising ``Failure``
 Terms:
 
 - A VM's *spec* is its TEMPLATE, as the server resolved it. ``Vm.template`` is its USER_TEMPLATE.
-- A *legacy VM* is one that release 0.2 created.
+- A *legacy VM* has no OS/HARDWARE_VERSION. It keeps its CPU model and PCI slots, gets no defaults
+  for its hardware, and cannot be resized while it runs.
 - A *layout* maps device names, such as ``disk0``, to their bus addresses.
 - A VM's *short form* is the excerpt that ``one.vmpool.info`` lists, and its *spellings* record how
   a client wrote the values that are stored in canonical form.

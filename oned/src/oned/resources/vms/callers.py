@@ -14,7 +14,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized
 from oned.model.common.ownership import CHOWNED
-from oned.model.tables.levels import Level
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.model import Vm
 
@@ -59,9 +58,9 @@ def keep_group(call: Call, found: Vm | BackupJob) -> None:
     """Set ``found.egid`` to the group restriction of the calling session.
 
     An unrestricted session or an administrator sets ``NO_EGID``. Does nothing unless the caller
-    owns the object and the zone's level supports the field.
+    owns the object.
     """
-    if call.caller.uid == found.uid and call.has(Level.SAFEGUARDS):
+    if call.caller.uid == found.uid:
         found.egid = call.caller.egid if _is_limited(call, found) else NO_EGID
 
 

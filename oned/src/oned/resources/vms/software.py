@@ -1,6 +1,6 @@
 """Compares the emulator, machine type, firmware, devices and CPU of a VM with a host's report.
 
-What a host does not report counts as present: older agents report less.
+What a host does not report counts as present, as for a dummy or an imported host.
 """
 
 import re

@@ -1,16 +1,12 @@
 """CONTEXT/FILES, from a VM's template to its boot order."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
-from tests.oned.resources.support.inventory import Inventory
 from tests.oned.resources.support.storage_zone import configure
 
 
@@ -97,10 +93,3 @@ def test_an_imported_vm_keeps_paths_of_the_former_front_end(inventory):
         hardware.set_item(vm, "CONTEXT", "FILES", "/var/lib/one/scripts/*.sh")
     inventory(ALICE, "one.vm.updateconf", oid, TemplateArgument.parse("CONTEXT=[A=2]"), 0)
     assert paths(inventory, Vm.load(inventory, oid), "name", "is_optional") == [("*.sh", True)]
-
-
-def test_it_needs_agents_that_know_it():
-    with closing(Inventory(level=Level.OPERATIONS)) as zone:
-        assert paths(zone, create(zone, "NO")) == []
-        with pytest.raises(Failure, match="FILES works once all servers"):
-            create(zone, "/var/tmp/a")

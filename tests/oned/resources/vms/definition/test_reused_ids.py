@@ -6,12 +6,13 @@ import pytest
 
 from oned.agent.protocol.backups import DUMMY_SOURCE
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
+from oned.model.common import checks
 from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.vms.backups import contents
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.template import Vector
 from tests.oned.resources.support.backup_zone import VAULT, Backups, text
 from tests.oned.resources.support.decisions import ALICE, new_call
 from tests.oned.resources.support.hotplug_zone import NIC, RECREATE
@@ -19,7 +20,7 @@ from tests.oned.resources.support.hotplug_zone import NIC, RECREATE
 BACKUP = 3
 CLONE, PERSISTENT = "DISK=[IMAGE=linux, DEV_PREFIX=vd]", "DISK=[IMAGE=data, DEV_PREFIX=vd]"
 VOLATILE = "DISK=[TYPE=fs, SIZE=10, DEV_PREFIX=vd]"
-OF_ANY_RELEASE = pytest.mark.parametrize("has_record", [True, False], ids=["0.4", "0.3"])
+EITHER_RECORD = pytest.mark.parametrize("has_record", [True, False], ids=["recorded", "asked"])
 
 
 @pytest.fixture
@@ -59,7 +60,7 @@ def scheduled(zone):
     return zone.shown("TEMPLATE/SCHED_ACTION/ARGS")
 
 
-@OF_ANY_RELEASE
+@EITHER_RECORD
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -79,7 +80,7 @@ def test_a_restore_overwrites_a_later_disk_only_if_it_is_named(zone, old, new, h
     assert "Disk 1 is overwritten as requested" in zone.admin("vm.log", 0)
 
 
-@OF_ANY_RELEASE
+@EITHER_RECORD
 def test_a_persistent_image_is_the_same_disk_when_it_comes_back(zone, has_record):
     back_up(zone, PERSISTENT, has_record=has_record)
     replace_disk(zone, PERSISTENT)
@@ -108,7 +109,7 @@ def test_each_attached_disk_is_restored_from_its_own_backup(zone):
         restored(zone, backup=BACKUP + 1)
 
 
-@OF_ANY_RELEASE
+@EITHER_RECORD
 def test_the_backup_of_another_vm_is_restored_only_to_a_named_disk(zone, has_record):
     back_up(zone, CLONE, has_record=has_record)
     other = zone.boot(disks=f"{CLONE} {CLONE}")
@@ -127,18 +128,22 @@ def test_a_backup_that_cannot_be_checked_is_restored_only_to_a_named_disk(zone):
 
 
 @pytest.mark.parametrize("source", ["a0000000", DUMMY_SOURCE])
-def test_a_backup_from_before_the_upgrade_is_checked(source):
-    with closing(Backups(level=Level.OPERATIONS)) as zone:
-        zone.boot(disks=CLONE), zone.complete("attach", VOLATILE)
-        zone.configure("BACKUP_VOLATILE=YES"), zone.admin("vm.backup", 0, VAULT, False)
-        assert zone.rows("SELECT * FROM backup_requesters") == []
-        zone.answer(), zone.answer(details={"source": source}), zone.act("poweroff")
-        assert zone.shown("//ATTACH_SEQ") + zone.shown("//BACKUP_DISKS", "image", BACKUP) == []
-        zone.describe(disks=("disk.0", "disk.1"))
-        zone.raise_level()
-        assert contents.difference(*compared(zone)) == ""
-        replace_disk(zone, VOLATILE)
-        assert contents.difference(*compared(zone)).startswith("Disk 1 is not the disk")
+def test_a_backup_without_any_identity_of_its_disks_is_checked(zone, source):
+    zone.boot(disks=CLONE), zone.complete("attach", VOLATILE)
+    with zone.draft() as draft:
+        spec = draft.edit(Vm, 0).spec
+        disks = [checks.given(disk, without=["ATTACH_SEQ"]) for disk in spec.vectors("DISK")]
+        spec.remove("DISK")
+        for disk in disks:
+            spec.add("DISK", Vector(disk))
+    zone.configure("BACKUP_VOLATILE=YES"), zone.admin("vm.backup", 0, VAULT, False)
+    zone.answer(), zone.answer(details={"source": source}), zone.act("poweroff")
+    with zone.draft() as draft:
+        draft.edit(Image, BACKUP).template.remove("BACKUP_DISKS")
+    zone.describe(disks=("disk.0", "disk.1"))
+    assert contents.difference(*compared(zone)) == ""
+    replace_disk(zone, VOLATILE)
+    assert contents.difference(*compared(zone)).startswith("Disk 1 is not the disk")
 
 
 def compared(zone):
@@ -178,7 +183,7 @@ def test_the_actions_of_a_detached_disk_are_deleted(zone):
     assert "(disk-snapshot-revert) is deleted: its disk 1" in zone.admin("vm.log", 0)
 
 
-def test_an_attach_drops_what_an_earlier_release_has_left(zone):
+def test_an_attach_drops_references_to_a_former_device(zone):
     zone.boot(NIC)
     schedule(zone, "disk-snapshot-revert", "1,0"), schedule(zone, "disk-snapshot-create", "1,new")
     with zone.draft() as draft:

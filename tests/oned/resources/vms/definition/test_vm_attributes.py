@@ -183,7 +183,7 @@ def test_the_evc_mode_of_a_cluster_overrides_each_cpu_model(inventory):
 
 
 @pytest.mark.parametrize("garbage", ["x", "DISK.9.A=", "OS.0.%3C=", "DISK.0.SIZE=1"])
-def test_a_vm_of_release_0_2_keeps_its_hardware_and_odd_values(inventory, garbage):
+def test_a_legacy_vm_keeps_its_hardware_and_odd_values(inventory, garbage):
     vm = inventory.vm("DISK=[IMAGE_ID=0, TARGET=hda]")
     vm.spec.set("OS", Vector({"UUID": vm.spec.vector("OS")["UUID"], "AS_WRITTEN": garbage}))
     vm.spec.set("DISK", Vector({**vm.spec.vector("DISK"), "READONLY": "true"}))

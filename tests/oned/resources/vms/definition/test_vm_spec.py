@@ -26,7 +26,8 @@ def test_a_usual_template(inventory):
     assert vm.spec.get("CPU") == "0.5"
     assert vm.spec.get("AUTOMATIC_REQUIREMENTS") == "(CLUSTER_ID = 0) & !(PIN_POLICY = PINNED)"
     boot = inventory.work(vm)
-    assert (boot["context_disk"], boot["bridges"]) == ("disk.1", [{"name": "br0", "phydev": ""}])
+    assert boot["context_disk"] == "disk.1"
+    assert [(nic["bridge"], nic["phydev"]) for nic in boot["machine"]["nics"]] == [("br0", "")]
     assert {key: value for key, value in boot["context"].items() if value} == {
         "DISK_ID": "1",
         "TARGET": "hda",

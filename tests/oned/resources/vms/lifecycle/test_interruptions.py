@@ -1,4 +1,4 @@
-"""Every result and every ``recover`` verb, in every step of the operations of level 4."""
+"""Every result and every ``recover`` verb, in every step of the operations."""
 
 from functools import partial
 

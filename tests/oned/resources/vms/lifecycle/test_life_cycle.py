@@ -1,6 +1,6 @@
 """A VM's life, decided without a server: calls and results of hosts in, rows and orders out."""
 
-from contextlib import closing, suppress
+from contextlib import suppress
 
 import pytest
 from lxml import etree
@@ -13,14 +13,13 @@ from oned.resources.images import Image
 from oned.resources.reactions import results
 from oned.resources.vms.guest import halts, monitoring
 from oned.resources.vms.guest.monitoring import WATCHED
-from tests.oned.resources.support.decisions import ALICE, Known
+from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.life_cycle import REPORT, SMALL, Cloud, _moves
 
 
-@pytest.fixture(params=[3, 4], ids=["level-3", "level-4"])
-def cloud(request):
-    with closing(Known(level=request.param)) as known:
-        yield Cloud(known)
+@pytest.fixture
+def cloud(known):
+    return Cloud(known)
 
 
 def test_history_and_log_tell_a_whole_life(cloud):

@@ -1,8 +1,7 @@
-"""Operations across the rise to level 4, with two placements, and with results in batches."""
+"""Operations with two placements, and with results in batches."""
 
 import asyncio
-import json
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager
 from types import SimpleNamespace
 
 import pytest
@@ -11,70 +10,21 @@ from oned.controller.recorder import Recorder
 from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables import orders
 from oned.model.vm_states import State
-from oned.resources.compat import level4
 from oned.resources.datastores import Datastore
 from oned.resources.vms.lifecycle import Role, store
 from oned.resources.vms.model import Vm
-from tests.oned.resources.support.decisions import Known
 from tests.oned.resources.support.life_cycle import (
     SMALL,
     Cloud,
-    _moves,
     assert_nothing_is_booked,
     drain,
-    undone,
 )
-
-EVENTS_OF_0_2 = {
-    *("DEPLOY", "POWEROFF", "RESUME", "REBOOT", "TERMINATE", "DELETE", "RECREATE"),
-    *("RECOVER_SUCCESS", "RECOVER_FAILURE", "REPORT_DIFFERS"),
-}
 
 
 @pytest.fixture
 def cloud(known):
     return Cloud(known)
-
-
-def situations(cloud, seen):
-    """Visit each combination of state and order."""
-    row = cloud.order()
-    key = cloud.vm().lifecycle_state, row and (row.order["work"]["action"], row.purpose)
-    if key not in seen:
-        seen.add(key)
-        yield key
-        for move in _moves(cloud):
-            with undone(cloud.known):
-                with suppress(Failure):
-                    move()
-                yield from situations(cloud, seen)
-
-
-def test_every_situation_of_level_3_ends_alike_after_the_level_rises():
-    def ending(*steps):
-        with undone(known):
-            for step in steps:
-                step()
-            if cloud.vm().lifecycle_state.is_failure and not cloud.order():
-                cloud.admin("vm.recover", 0, 2)
-            drain(cloud)
-            return cloud.vm().body(), cloud.host().share, cloud.used("RUNNING_CPU")
-
-    with closing(Known(level=3)) as known:
-        cloud = Cloud(known)
-        cloud.create_image()
-        cloud.finish_image()
-        cloud.create(f"{SMALL}DISK=[IMAGE_ID=0]")
-        for situation in situations(cloud, set()):
-            for row in (json.loads(each.body) for each in orders.ROWS.find(known)):
-                assert list(row) == ["kind", "oid", "target", "since", "order", "purpose"]
-                assert row["purpose"] in EVENTS_OF_0_2
-            expected = ending()
-            assert ending(known.raise_level) == expected, situation
-            migrated = ending(known.raise_level, lambda: known.decide(level4.PLACEMENTS.advance))
-            assert migrated == expected, situation
 
 
 @contextmanager

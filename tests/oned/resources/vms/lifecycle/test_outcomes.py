@@ -6,7 +6,7 @@ from lxml import etree
 from oned.resources.vms.lifecycle import KINDS
 from oned.resources.vms.methods import endings
 from tests.oned.resources.support.backup_zone import VAULT, Backups
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 from tests.oned.resources.support.life_cycle import Cloud, drain
 
 
@@ -105,8 +105,3 @@ def test_a_backup_is_open_from_the_queue_until_it_is_stored(result):
     assert (zone.answer(), outcome()) == ("capture", "open")
     zone.answer(result)
     assert outcome() == {"done": "done", "failed": "failed The backup has failed: why"}[result]
-
-
-def test_an_older_level_stores_no_events():
-    cloud = Cloud(Known(6))
-    assert "EVENT" not in cloud.admin("vm.log", cloud.start())

@@ -1,12 +1,10 @@
 """A guest's memory goes only to hosts that have the machine type of its boot."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
-from tests.oned.resources.support.decisions import Known
+from oned.resources.vms.machine.booted import _store
+from oned.resources.vms.model import Vm
 from tests.oned.resources.support.scheduling_zone import Zone, parse
 
 OLD, NEW, OTHER = range(3)
@@ -132,11 +130,10 @@ def test_a_boot_on_a_host_that_reports_nothing_drops_the_record(zone):
     assert booted(zone) == ""
 
 
-def test_without_a_record_the_present_host_counts():
-    with closing(Known(Level.SAFEGUARDS)) as known:
-        zone = mixed_zone(known)
-        zone.deploy(host=OLD)
-        migrate(zone, NEW, live=True)
-        assert booted(zone) == ""
-        with pytest.raises(Failure, match=LACK):
-            migrate(zone, OLD, live=True)
+def test_without_a_record_the_present_host_counts(zone):
+    zone.deploy(host=OLD)
+    migrate(zone, NEW, live=True)
+    with zone.known.draft() as draft:
+        _store(draft.edit(Vm, 0), "BOOTED_MACHINE", "")
+    with pytest.raises(Failure, match=LACK):
+        migrate(zone, OLD, live=True)

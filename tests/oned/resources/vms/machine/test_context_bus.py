@@ -1,16 +1,15 @@
 """On q35, the context CD is on a bus that the guest can read, and it stays there."""
 
-from contextlib import closing
-
 import pytest
 from lxml import etree
 
 from oned.model.calls.draft import Draft
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.vms.backups import blueprint
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import disks
+from oned.template import Vector
 from tests.oned.resources.support.decisions import Known
 from tests.oned.resources.support.life_cycle import Cloud
 
@@ -57,12 +56,16 @@ def test_the_bus_of_a_new_vm(known, text, context, default, bus):
     assert_bus(known, cloud, bus)
 
 
-@pytest.mark.parametrize(("level", "bus"), [(Level.FITNESS, "sata"), (Level.SHARED_FAULTS, "scsi")])
-def test_a_vm_keeps_its_bus_through_an_upgrade_and_an_update(level, bus):
-    with closing(Known(level)) as known:
-        cloud = Cloud(known)
-        cloud.create(f"{GUEST} {UEFI} CONTEXT=[A=1]")
-        while not known.decide(lambda call: call.has(Level.SHARED_FAULTS)):
-            known.raise_level()
-        cloud.admin("vm.updateconf", 0, TemplateArgument.parse(f"{UEFI} CONTEXT=[B=2]"), 0)
-        assert_bus(known, cloud, bus)
+@pytest.mark.parametrize("bus", ["sata", "scsi"])
+def test_a_vm_keeps_its_bus_through_an_update(known, bus):
+    cloud = Cloud(known)
+    cloud.create(f"{GUEST} {UEFI} CONTEXT=[A=1]")
+    if bus == "sata":  # A stored VM may have no mark, although a new one would get it.
+        with known.draft() as draft:
+            vm = draft.edit(Vm, 0)
+            system = dict(hardware.section(vm, "OS"))
+            del system[hardware.SCSI_CONTEXT]
+            vm.spec.set("OS", Vector(system))
+            hardware.set_item(vm, "CONTEXT", "TARGET", "hda")
+    cloud.admin("vm.updateconf", 0, TemplateArgument.parse(f"{UEFI} CONTEXT=[B=2]"), 0)
+    assert_bus(known, cloud, bus)

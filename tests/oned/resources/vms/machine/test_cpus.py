@@ -1,16 +1,12 @@
 """A VM goes only to hosts that have its CPU: that of its last boot if it keeps its memory."""
 
-from contextlib import closing
-
 import pytest
 from lxml import etree
 
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources.vms.machine.booted import _store
 from oned.resources.vms.model import Vm
 from oned.template import cpu_models
-from tests.oned.resources.support.decisions import Known
 from tests.oned.resources.support.scheduling_zone import Zone, parse
 
 OLD, NEW, OTHER = range(3)
@@ -231,10 +227,9 @@ def test_the_room_for_a_host_failure_counts_only_hosts_with_the_cpu(zone):
     assert without_room() == ["0", "1", "0"]
 
 
-def test_without_a_record_the_present_host_counts():
-    with closing(Known(Level(Level.SHARED_FAULTS - 1))) as known:
-        zone = mixed_zone(known)
-        zone.deploy(WESTMERE, host=NEW)
-        assert booted(zone) == ""
-        with pytest.raises(Failure, match=LACK):
-            migrate(zone, OLD)
+def test_without_a_record_the_present_host_counts(zone):
+    zone.deploy(WESTMERE, host=NEW)
+    with zone.known.draft() as draft:
+        _store(draft.edit(Vm, 0), "BOOTED_CPU", "")
+    with pytest.raises(Failure, match=LACK):
+        migrate(zone, OLD)

@@ -13,14 +13,13 @@ from oned.api import listings
 from oned.controller.drivers.dummy import INVENTORY
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import Host, inventory, inventory_xml
 from oned.resources.hosts.model import MONITORED
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
 from tests.oned.resources.support import fencing_zone
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.domain_schema import schema
 from tests.oned.resources.support.hotplug_zone import Zone
 
@@ -298,19 +297,6 @@ def test_a_vm_of_a_fenced_host_gets_other_cpus_unless_it_has_a_checkpoint(known,
         zone.answer("take-over@b")
         assert 'vcpu="0" cpuset="2"' in zone.sent()["boot@b"].order["work"]["xml"]
         assert [row.host_id for row in inventory.BOOKINGS.find(known)] == [1, 1]
-
-
-def test_nothing_is_accepted_until_all_servers_know_it():
-    with closing(Known(Level.VMS)) as known:
-        known(ONEADMIN, "one.host.allocate", "kvm", "kvm", "kvm", -1)
-        known.decide(inventory.record, 0, INVENTORY)
-        assert "<NUMA_NODES/>" in known(ONEADMIN, "one.host.info", 0, False)
-        for kind in ("host", "cluster"):
-            with pytest.raises(Failure, match="PIN_POLICY"):
-                known(ONEADMIN, f"one.{kind}.update", 0, parse("PIN_POLICY=PINNED"), 1)
-        for text in (CORE, GPU):
-            with pytest.raises(Failure, match="level"):
-                known(ONEADMIN, "one.vm.allocate", parse(f"CPU=1 MEMORY=64 {text}"), True)
 
 
 def test_a_host_is_searched_again_only_when_it_has_changed(zone):

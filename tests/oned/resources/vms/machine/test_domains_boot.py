@@ -86,7 +86,7 @@ def test_the_second_disk_boots(lab, name):
         "OS=[SD_DISK_BUS=sata] DISK=[IMAGE_ID=0, TARGET=sdb] DISK=[IMAGE_ID=0, TARGET=vda]",
     ],
 )
-def test_storing_the_addresses_of_a_vm_of_release_0_2_moves_no_device(lab, machine, devices):
+def test_storing_the_addresses_of_a_legacy_vm_moves_no_device(lab, machine, devices):
     with closing(Inventory()) as zone:
         vm = zone.vm(f"{devices} NIC=[NETWORK_ID=0] CONTEXT=[NETWORK=YES]")
         system = {**vm.spec.vector("OS"), "MACHINE": machine}

@@ -1,16 +1,14 @@
 """A guest's memory stays with its CPU vendor, and with host-passthrough on its physical model."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.agent.linux import probes
 from oned.agent.protocol.guests import Booted
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources.vms.machine import booted
+from oned.resources.vms.machine.processors import Processor
 from oned.resources.vms.model import Vm
-from tests.oned.resources.support.decisions import ALICE, Known
+from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.fencing_zone import SHARED
 from tests.oned.resources.support.scheduling_zone import Zone, parse
 
@@ -163,15 +161,13 @@ def test_a_guest_without_a_record_has_the_cpu_of_its_host(known, text, lack):
     assert recorded(zone).startswith("Intel")
 
 
-def test_an_older_level_stores_nothing_but_refuses():
-    with closing(Known(Level(Level.MAINTENANCE - 1))) as known:
-        zone = equip(Zone(known))
-        zone.deploy(host=INTEL)
-        assert recorded(zone) == ""
-        with pytest.raises(Failure, match=VENDOR):
-            migrate(zone, AMD, live=True)
-        with pytest.raises(Failure, match="A forced migration"):
-            migrate(zone, AMD, live=True, force=True)
+def test_without_a_record_the_present_host_counts(zone):
+    zone.deploy(host=INTEL)
+    with zone.known.draft() as draft:
+        booted.record_processor(draft.edit(Vm, 0), Processor())
+    assert recorded(zone) == ""
+    with pytest.raises(Failure, match=VENDOR):
+        migrate(zone, AMD, live=True)
 
 
 @pytest.mark.parametrize("live", [True, False])

@@ -1,13 +1,11 @@
-"""New UEFI guests get q35, and those of earlier zone levels keep pc."""
-
-from contextlib import closing
+"""New UEFI guests get q35, and those of an earlier hardware version keep pc."""
 
 import pytest
 from lxml import etree
 
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
-from tests.oned.resources.support.decisions import Known
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
 from tests.oned.resources.support.life_cycle import SMALL, Cloud
 
 UEFI = "OS=[FIRMWARE=UEFI]"
@@ -37,11 +35,10 @@ def test_the_machine_of_a_new_vm(known, text, default, machine):
     assert machine_at_boot(cloud) == machine
 
 
-def test_a_vm_of_an_earlier_level_keeps_its_machine_through_an_update():
-    with closing(Known(Level.SAFEGUARDS)) as known:
-        cloud = Cloud(known)
-        cloud.create(f"{SMALL} {UEFI}")
-        known.raise_level()
-        cloud.admin("vm.updateconf", 0, TemplateArgument.parse(UEFI), 0)
-        assert known.decide(lambda call: call.has(Level.FITNESS))
-        assert machine_at_boot(cloud) is None
+def test_a_vm_of_hardware_version_2_keeps_its_machine_through_an_update(known):
+    cloud = Cloud(known)
+    cloud.create(f"{SMALL} {UEFI}")
+    with known.draft() as draft:
+        hardware.set_item(draft.edit(Vm, 0), "OS", "HARDWARE_VERSION", "2")
+    cloud.admin("vm.updateconf", 0, TemplateArgument.parse(UEFI), 0)
+    assert machine_at_boot(cloud) is None

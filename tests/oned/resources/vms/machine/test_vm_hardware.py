@@ -1,7 +1,5 @@
 """Firmware, devices and tuning in the domain XML, which libvirt's own schema validates."""
 
-from contextlib import closing
-
 import pytest
 from lxml import etree
 
@@ -14,7 +12,6 @@ from oned.resources.vms.model import Vm
 from oned.template import Vector
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 from tests.oned.resources.support.domain_schema import schema
-from tests.oned.resources.support.inventory import Inventory
 
 VIRTIO = "IMAGE_ID=0, DEV_PREFIX=vd"
 OVMF = "/usr/share/OVMF/OVMF_CODE_4M.secboot.fd"
@@ -159,20 +156,6 @@ def test_the_host_validates_raw_xml_unless_told_not_to(inventory):
     order = inventory.work(inventory.vm('RAW=[DATA="<new/>", VALIDATE=NO]', ONEADMIN))
     assert "validate" not in order
     assert "<new/>" in order["xml"]
-
-
-def test_new_hardware_waits_for_the_end_of_an_upgrade():
-    with closing(Inventory(level=3)) as zone:
-        for text in (
-            "OS=[FIRMWARE=UEFI]",
-            "OS=[MACHINE=virt]",
-            "TPM=[MODEL=tpm-tis]",
-            raw("<pm/>"),
-        ):
-            with pytest.raises(Failure, match="level is held"):
-                zone.vm(text, ONEADMIN)
-        update(zone, "cluster", "OS=[FIRMWARE=UEFI]")
-        assert not firmware.state_files(deployed(zone, "TPM=NO FEATURES=[HYPERV=no]"))
 
 
 def test_defaults_come_from_host_then_cluster_then_zone(inventory):

@@ -1,17 +1,14 @@
 """An OS/UUID that a VM's owner chooses."""
 
-from contextlib import closing
-
 import pytest
 from lxml import etree
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
-from tests.oned.resources.support.inventory import CAPACITY, Inventory
+from tests.oned.resources.support.inventory import CAPACITY
 from tests.oned.resources.support.storage_zone import BOB
 
 UUID = "4dea22b3-1d52-48f3-9516-782e98ab3fa0"
@@ -76,16 +73,3 @@ def test_it_changes_only_without_a_guest(inventory):
         edited.state, edited.lcm_state = State.CLONING.value
     with pytest.raises(Failure, match="Power it off"):
         configure(inventory, vm, former)
-
-
-def test_the_vms_of_the_former_release_are_indexed_first():
-    with closing(Inventory(level=Level.OPERATIONS)) as zone:
-        text = f"OS=[UUID={uuid_of(zone.vm())}]"
-        for step, reason in (
-            (zone.raise_level, "once all servers"),
-            (zone.migrate, "has indexed its VMs"),
-            (zone.migrate, "in use"),
-        ):
-            with pytest.raises(Failure, match=reason):
-                zone.vm(text)
-            step()

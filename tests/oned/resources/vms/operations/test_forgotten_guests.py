@@ -1,16 +1,13 @@
 """An image gets no second writer while a guest that ``recover --delete-db`` left has it open."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.datastores import measurements
 from oned.resources.hosts import reports
 from oned.resources.images import Image
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.life_cycle import REPORT, SMALL, SPACE, Cloud
 
 DISK = "DISK=[IMAGE_ID=0]"
@@ -115,8 +112,3 @@ def test_the_note_goes_with_the_image(known):
     cloud.admin("image.delete", 0, False)
     cloud.answer("remove", kind="IMAGE")
     assert not cloud.rows()
-
-
-def test_nothing_is_stored_while_servers_of_a_former_release_may_lead():
-    with closing(Known(Level.SAFEGUARDS)) as known:
-        assert not Forgotten(known).rows()

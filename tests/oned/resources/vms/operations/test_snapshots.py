@@ -9,7 +9,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.vms.steps.snapshots import checks
-from tests.oned.resources.support.decisions import ALICE, METHODS
+from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.hotplug_zone import (
     DATA,
     DELETE,
@@ -175,11 +175,6 @@ def test_rights_and_locks(zone):
                 with pytest.raises(Failure) as refused:
                     zone.begin(method, *arguments)
                 assert refused.value.code is Code.AUTHORIZATION
-
-
-def test_the_methods_need_level_4():
-    names = [f"vm.{it}" for it in CALLS] + ["image.snapshotflatten"]
-    assert {METHODS.get(f"one.{name}").level for name in names} == {4}
 
 
 @pytest.mark.parametrize("found_mb", [256, 300])

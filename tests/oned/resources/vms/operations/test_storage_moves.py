@@ -1,11 +1,8 @@
 """Moves between local and shared system datastores, with the hosts' answers given by the test."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms.capacity import demand
@@ -13,8 +10,8 @@ from oned.resources.vms.ha import evacuation
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import moves, volumes
 from tests.oned.resources.support import storage_zone
-from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
-from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, Zone, parse
+from tests.oned.resources.support.decisions import ONEADMIN, new_call
+from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, Zone
 
 FAILURE = 0
 TPM = "TPM=[MODEL=tpm-crb]"
@@ -165,21 +162,6 @@ def test_a_tpm_moves_live_only_to_another_host(zone):
         migrate(zone, A, SHARED, live=True)
     migrate(zone, B, SHARED, live=True)
     assert work(zone, "receive@b")["state_files"] == ["tpm2-00.permall"]
-
-
-def test_an_older_level_refuses_the_move():
-    with closing(Known(Level.MAINTENANCE - 1)) as known:
-        zone = Zone(known)
-        other = zone.call("datastore.allocate", parse("NAME=b TYPE=SYSTEM_DS TM_MAD=shared"), -1)
-        zone.deploy()
-        assert "once all servers" in refusal(zone, LOCAL)
-        for datastore, live in ((LOCAL, False), (other, True)):
-            with pytest.raises(Failure, match="once all servers"):
-                migrate(zone, B, datastore, live=live)
-        zone.call("vm.action", "undeploy-hard", 0)
-        zone.run()
-        with pytest.raises(Failure, match="disks are in system datastore 100"):
-            zone.call("vm.deploy", 0, B, False, LOCAL, "")
 
 
 @pytest.mark.parametrize("host", [A, B])

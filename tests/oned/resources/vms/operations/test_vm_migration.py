@@ -1,14 +1,12 @@
 """The decisions of migrations, with the hosts' answers given by the test."""
 
-from contextlib import closing
-
 import pytest
 from lxml import etree
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
-from oned.model.tables.levels import Level
+from oned.model.vm_states import State
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.reactions import results
 from oned.resources.vms.lifecycle import Role, engine, store
@@ -16,7 +14,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.steps.migration.tables import MARKS, ROUTES
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 
 FAILURE, SUCCESS, RETRY, DELETE = range(4)
 
@@ -181,25 +179,6 @@ def test_only_the_source_s_record_settles_a_transfer(zone, moved, end):
     assert zone.where() == end
 
 
-def test_an_older_level_gets_no_new_steps():
-    with closing(Known(Level.SHARED_FAULTS - 1)) as known:
-        zone = Zone(known)
-        zone.migrate()
-        assert "candidate" not in zone.work()
-        zone.run(2)
-        zone.answer("failed")
-        assert zone.where() == ("PROLOG_MIGRATE_FAILURE", "old")
-        zone.call("vm.recover", 0, RETRY)
-        assert zone.run(2) == "receive@new adopt@new"
-        zone.answer("failed")
-        with pytest.raises(Failure, match="not available for state BOOT_MIGRATE_FAILURE"):
-            zone.call("vm.action", "poweroff-hard", 0)
-        known.raise_level()
-        zone.call("vm.action", "poweroff-hard", 0)
-        assert zone.run() == "discard@new release@old vacate@old"
-        assert zone.where() == ("POWEROFF", "new")
-
-
 @pytest.mark.parametrize(
     ("action", "mode", "keys"),
     [
@@ -279,6 +258,17 @@ def test_a_vm_can_be_deleted_after_its_fenced_target_took_the_storage(zone):
     assert zone.answer() == "release@old"
     assert zone.work()["action"] == "delete"
     assert zone.work()["machine"]["epoch"] > epoch
+
+
+def test_a_stored_migration_that_is_parked_at_its_copy_can_be_retried(zone):
+    zone.migrate()
+    zone.run(2)
+    with zone.known.draft() as draft, store.editing(draft, draft.edit(Vm, 0)) as run:
+        run.orders.clear()
+        run.vm.state, run.vm.lcm_state = State.PROLOG_MIGRATE_FAILURE.value
+    zone.call("vm.recover", 0, RETRY)
+    zone.run()
+    assert zone.where() == ("RUNNING", "new")
 
 
 def test_a_guest_that_may_have_run_on_the_target_never_returns(zone):
@@ -372,15 +362,3 @@ def test_an_abandoned_directory_is_discarded_with_its_own_epoch(zone):
     zone.answer("failed")
     assert zone.open()[0].order["work"]["machine"] == created
     assert zone.run() == "discard@old"
-
-
-def test_a_vm_in_the_previous_format_migrates_once_the_level_is_raised():
-    with closing(Known(Level.VMS)) as known:
-        zone = Zone(known, datastores=())
-        with pytest.raises(Failure, match="resched"):
-            zone.call("vm.action", "resched", 0)
-        known.raise_level()
-        zone.migrate(live=True)
-        known.migrate()
-        zone.run()
-        assert (zone.where(), zone.booked()) == (("RUNNING", "new"), [0, 100])

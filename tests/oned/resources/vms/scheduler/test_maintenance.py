@@ -1,18 +1,15 @@
 """A host's maintenance is stored: the leader empties the host, and enabling it ends that."""
 
-from contextlib import closing
-
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import findings, maintenance, reports
 from oned.resources.hosts.model import DISABLED, OFFLINE, Host
 from oned.resources.problems import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import emptying
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.fencing_zone import A, B, C
 from tests.oned.resources.support.scheduling_zone import Zone, role
 
@@ -206,12 +203,3 @@ def test_bringing_back_needs_a_maintenance_and_deleting_the_host_ends_one(zone):
         zone.call("host.status", A, 1, True)
     zone.call("host.delete", A)
     assert not maintenance.MAINTENANCES.find(zone.known) + maintenance.MOVERS.find(zone.known)
-
-
-def test_a_former_level_stores_no_maintenance():
-    with closing(Known(Level.SHARED_FAULTS)) as known:
-        zone = Zone(known)
-        zone.call("vm.action", "unresched", zone.deploy())
-        zone.call("host.status", A, 1)
-        assert not emptying.in_progress(new_call(known, ONEADMIN))
-        assert not maintenance.MAINTENANCES.find(known) + maintenance.MOVERS.find(known)

@@ -1,18 +1,16 @@
 """Ranks, policies, automatic networks, and the explanation of a placement."""
 
-from contextlib import closing
 from dataclasses import replace
 
 import pytest
 
 from oned.config.settings import HostPolicy, ResourcePolicy
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.template import ranks
 from oned.template.types import BadValue
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.scheduling_zone import Zone, parse, role
 
 
@@ -159,7 +157,7 @@ def test_why_names_the_condition_that_excludes_each_host(zone, text, attribute, 
     ("text", "attributes"),
     [
         ("OS=[FIRMWARE=UEFI]", "UEFI_FIRMWARE=x86_64 UEFI_MACHINES=x86_64:q35"),
-        ("OS=[FIRMWARE=UEFI, MACHINE=pc]", "UEFI_FIRMWARE=x86_64"),  # an older agent
+        ("OS=[FIRMWARE=UEFI, MACHINE=pc]", "UEFI_FIRMWARE=x86_64"),  # a report without details
         ("OS=[FIRMWARE=UEFI, MACHINE=pc] TPM=[MODEL=tpm-crb]", ""),
         ("OS=[MACHINE=pc-q35-9.0]", 'KVM_MACHINES=""'),
         ("GRAPHICS=[TYPE=VNC] TPM=[MODEL=tpm-crb]", RHEL),
@@ -275,13 +273,3 @@ def test_deploy_takes_or_chooses_networks_that_the_owner_may_use(zone):
     for extra in (named, ""):
         with pytest.raises(Failure, match=r"(?i)not authorized"):
             zone.call("vm.deploy", vms[1], 0, False, -1, extra)
-
-
-@pytest.mark.parametrize("text", [AUTO, "SCHED_RANK=ID", role("a")])
-def test_new_attributes_need_the_new_level(text):
-    with closing(Known(Level.VMS)) as known:
-        known(ONEADMIN, "one.vm.allocate", parse("CPU=1 MEMORY=1"), False)
-        with pytest.raises(Failure, match="once all servers"):
-            known(ONEADMIN, "one.vm.allocate", parse(f"CPU=1 MEMORY=1 {text}"), False)
-        with pytest.raises(Failure, match="once all servers"):
-            known(ONEADMIN, "one.vm.update", 0, parse("SCHED_DS_RANK=ID"), 1)

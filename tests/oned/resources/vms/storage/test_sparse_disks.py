@@ -1,15 +1,10 @@
 """SPARSE = NO, on a disk or inherited from its datastore."""
 
-from contextlib import closing
-
 import pytest
 
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.storage import volumes
-from tests.oned.resources.support.decisions import ALICE
-from tests.oned.resources.support.inventory import Inventory
 from tests.oned.resources.support.storage_zone import configure
 
 
@@ -36,9 +31,3 @@ def test_a_disk_inherits_it_unless_it_has_its_own(inventory, datastore, expected
     )
     assert thick(inventory, " ".join(f"DISK=[{it}, DEV_PREFIX=sd]" for it in disks)) == expected
     assert "TEMPLATE_WARNING" not in Datastore.load(inventory, datastore).template
-
-
-def test_no_order_has_it_while_agents_may_not_know_it():
-    with closing(Inventory(level=Level.OPERATIONS)) as zone:
-        assert thick(zone, "DISK=[IMAGE=linux, SPARSE=NO]") == [False]
-        assert "SPARSE = NO has no effect" in zone(ALICE, "one.vm.log", 0)

@@ -4,14 +4,13 @@ import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import Host, reports
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.storage_zone import configure, prepared, ready, used
 
 SHARED = 100
@@ -143,19 +142,6 @@ def test_hosts_take_turns_to_measure(known):
     for name in ("n1", "n2"):
         add_host(known, name)
     assert asked() == ["n1", "n2", "n1"]
-
-
-def test_level_3_has_only_copies():
-    known = Known(Level.VMS)
-    with pytest.raises(Failure, match="A system datastore with TM_MAD shared"):
-        add_shared(known)
-    with pytest.raises(Failure, match="A system datastore with TM_MAD qcow2"):
-        configure(known, "TM_MAD=qcow2", 0)
-    with pytest.raises(Failure, match="TM_MAD_SYSTEM shared"):
-        create(prepared(known), "TM_MAD_SYSTEM=shared")
-    configure(known, "TM_MAD=shared")
-    assert Datastore.load(known, 1).template.get("LN_TARGET") == "SYSTEM"
-    known.close()
 
 
 def test_an_image_datastore_limits_the_system_datastores(known):

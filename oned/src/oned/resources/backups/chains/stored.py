@@ -103,7 +103,7 @@ def parse(call: Call, source: str, label: str, details: BackupDetails) -> Stored
             group=group,
             chain=vm.backups.chain,
             disk_ids=tuple(sorted(disk_ids)),
-            template=images.attributes(call, vm, disk_ids),
+            template=images.attributes(vm, disk_ids),
         )
     except ValueError, KeyError, TemplateError:
         return None

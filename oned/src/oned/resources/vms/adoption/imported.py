@@ -150,7 +150,7 @@ def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
     view = draft.call.view
     hardware.mark_imported(vm, draft.call.fresh)
     if not vm.record:
-        hardware.prefer_q35(draft.call, vm)
+        hardware.prefer_q35(vm)
     update(vm, view)
     nics = [dict(it) for it in vm.spec.vectors("NIC")]
     for nic in (it for it in nics if "AR_ID" in it):

@@ -17,9 +17,7 @@ from importlib import import_module
 from itertools import chain
 from pkgutil import iter_modules
 
-from oned.model.calls.call import Call
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.networks.attributes import LINK
 from oned.resources.settings.ha_settings import POLICY
 from oned.resources.settings.vm_settings.fields import is_off
@@ -35,12 +33,11 @@ from oned.resources.vms.attributes.core import (
     VCPUS_MAX,
     VOLATILE_DISK,
 )
-from oned.resources.vms.attributes.level3 import REFUSED
 from oned.resources.vms.attributes.topic import Topic, merge
 from oned.resources.vms.model import Vm
-from oned.template import Attribute, Template, Vector, warnings
+from oned.template import Attribute, Template, warnings
 from oned.template.attributes import Value
-from oned.template.schema import Fault, InvalidAttribute, Repeated, Schema, Values
+from oned.template.schema import Fault, Repeated, Schema, Values
 from oned.template.types import bare
 from oned.template.xml import element
 
@@ -99,8 +96,7 @@ def _schema(topic: Topic) -> Schema:
 
 
 _MODULES = [import_module(module.name) for module in iter_modules(__path__, f"{__name__}.")]
-_ALL = merge(CORE, REFUSED, *(module.TOPIC for module in _MODULES if hasattr(module, "TOPIC")))
-_AT_LEVEL_3 = _schema(merge(CORE, REFUSED))
+_ALL = merge(CORE, *(module.TOPIC for module in _MODULES if hasattr(module, "TOPIC")))
 
 VM = _schema(_ALL)
 
@@ -115,36 +111,9 @@ SECTIONS = {name: VECTORS[name] for name in _ALL.sections}
 
 DISK = VECTORS["DISK"]
 
-_NO_LABELS = Schema({name: Repeated(Schema({})) for name in VECTORS if name in REFUSED.others})
-"""Refuses a plain value in place of certain vectors: with TPM = YES, the VM would get no TPM."""
-
-
-def check_level(call: Call, given: Template, *stored: Template) -> None:
-    """Raise ``Failure`` if the zone is below level 4 and ``given`` uses attributes of that level.
-
-    Older servers would ignore them. ``given`` must be validated. Values that are already in a
-    ``stored`` template are accepted.
-    """
-    if call.has(Level.OPERATIONS):
-        return
-    try:
-        _AT_LEVEL_3.check(_applied(given), *stored, new=Fault.VALUE)
-    except InvalidAttribute as error:
-        call.require(Level.OPERATIONS, str(error).removesuffix(" is not supported yet"))
-
-
-def _applied(template: Template) -> Template:
-    """Return a copy of ``template`` whose declared vectors are in canonical form.
-
-    That form leaves out the items that the vector's schema ignores.
-    """
-    kinds = {**VM.fields, **VECTORS}
-    return Template.stored(
-        Attribute(name, Vector.stored(kind.canonical(value)))
-        if isinstance(value, Vector) and isinstance(kind := kinds.get(name), Schema)
-        else Attribute(name, value)
-        for name, value, _ in template
-    )
+_FEATURES = ("TPM", "NUMA_NODE", "PCI", "NIC_ALIAS", "VMGROUP")
+_NO_LABELS = Schema(dict.fromkeys(_FEATURES, Repeated(Schema({}))))
+"""Refuses a plain value in place of these vectors: with TPM = YES, the VM would get no TPM."""
 
 
 def validate(vm: Vm, old: Template) -> list[str]:
@@ -233,12 +202,9 @@ def _has_findings(name: str, *values: Value) -> bool:
 
 
 def _declines(attribute: Attribute) -> bool:
-    """Return True if a plain value turns off a feature that is a vector, as in TPM = NO.
-
-    Such a value was valid before the vector was supported, and stays valid.
-    """
+    """Return True if a plain value turns off a feature that is a vector, as in TPM = NO."""
     name, value, _ = attribute
-    return name in REFUSED.others and name in VECTORS and isinstance(value, str) and is_off(value)
+    return name in _FEATURES and isinstance(value, str) and is_off(value)
 
 
 def items(name: str, vector: Mapping[str, str]) -> dict[str, str]:

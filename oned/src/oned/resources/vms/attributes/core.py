@@ -1,4 +1,4 @@
-"""Capacity, devices and scheduling. These attributes work at every zone level."""
+"""Capacity, devices and scheduling."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -4,8 +4,8 @@ from oned.config.restricted import BANDWIDTH_LIMITS, FILTERS
 from oned.resources.settings.dedication_settings import SHORT_ADDRESS, PciId
 from oned.resources.settings.vm_settings.fields import OrOff
 from oned.resources.vms.attributes.core import CORE, VCPUS_MAX
-from oned.resources.vms.attributes.level3 import REFUSED
 from oned.resources.vms.attributes.topic import Topic
+from oned.resources.vms.attributes.unsupported import OF_ALIAS_AND_PCI
 from oned.template.types import HINT, NEVER, TEXT, UNSUPPORTED, Choice, Integer, Size
 
 PCI_MAX = 16
@@ -30,7 +30,7 @@ TOPIC = Topic(
         },
         "PCI": {
             **CORE.devices["NIC"],
-            **REFUSED.devices["NIC"],
+            **OF_ALIAS_AND_PCI,
             **dict.fromkeys(PCI_IDS, PciId()),
             "SHORT_ADDRESS": SHORT_ADDRESS,
             "TYPE": Choice("NIC"),

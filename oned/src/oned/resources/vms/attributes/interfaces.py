@@ -2,8 +2,8 @@
 
 from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.resources.vms.attributes.core import CORE
-from oned.resources.vms.attributes.level3 import REFUSED
 from oned.resources.vms.attributes.topic import Topic
+from oned.resources.vms.attributes.unsupported import OF_ALIAS_AND_PCI
 from oned.template.types import TEXT, Integer, is_off
 
 ALIASES_MAX = 32
@@ -20,7 +20,7 @@ class _Limit(Integer):
 TOPIC = Topic(
     devices={
         "NIC": dict.fromkeys(BANDWIDTH_LIMITS, _Limit(0, 2**32 - 1)),
-        "NIC_ALIAS": {**CORE.devices["NIC"], **REFUSED.devices["NIC"], "PARENT": TEXT},
+        "NIC_ALIAS": {**CORE.devices["NIC"], **OF_ALIAS_AND_PCI, "PARENT": TEXT},
     },
     most={"NIC_ALIAS": ALIASES_MAX},
 )

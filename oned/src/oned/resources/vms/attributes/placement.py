@@ -4,7 +4,7 @@ from oned.resources.vms.attributes.topic import Topic
 from oned.template.ranks import RANK
 from oned.template.types import TEXT, Choice, Integer, bare, is_off
 
-RANKS = ("SCHED_RANK", "SCHED_DS_RANK", "RANK")
+_RANKS = ("SCHED_RANK", "SCHED_DS_RANK", "RANK")
 
 
 class _NetworkMode(Choice):
@@ -30,5 +30,5 @@ TOPIC = Topic(
             **dict.fromkeys(("VMGROUP_NAME", "VMGROUP_UNAME", "ROLE"), TEXT),
         },
     },
-    others=dict.fromkeys(RANKS, RANK),
+    others=dict.fromkeys(_RANKS, RANK),
 )

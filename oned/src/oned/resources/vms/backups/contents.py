@@ -12,7 +12,6 @@ from oned.agent.protocol.repositories import Describe
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, from_query
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.datastores import repositories
 from oned.resources.images import Image, backups
 from oned.resources.images.model import BACKUP_DISKS
@@ -23,14 +22,13 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import disks
 
 
-def record(call: Call, image: Image, saved: Iterable[Mapping[str, str]]) -> None:
+def record(image: Image, saved: Iterable[Mapping[str, str]]) -> None:
     """Write the identities of the ``saved`` disks into the template of a new backup's image.
 
-    A restore then need not ask the backup server. Does nothing if the zone's level is too low.
+    A restore then need not ask the backup server.
     """
-    if call.has(Level.SAFEGUARDS):
-        pairs = (f"{number}={identity}" for number, identity in _identities(saved).items())
-        image.template.set(BACKUP_DISKS, " ".join(pairs))
+    pairs = (f"{number}={identity}" for number, identity in _identities(saved).items())
+    image.template.set(BACKUP_DISKS, " ".join(pairs))
 
 
 def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:

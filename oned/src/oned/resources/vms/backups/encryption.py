@@ -17,7 +17,6 @@ from oned.agent.protocol.firmware import NONCE_BYTES
 from oned.model.accounts import stored_secrets
 from oned.model.calls.call import Call
 from oned.model.common import sealing
-from oned.model.tables.levels import Level
 from oned.resources.vms.model import Vm
 
 _PASSWORDS_MAX = 256
@@ -46,8 +45,7 @@ def can_decrypt_tpm(call: Call, vm_id: int, text: str) -> bool:
 def description(call: Call, vm: Vm) -> str:
     """Return the VM's XML for a backup, with its console's password encrypted.
 
-    Without the zone's key, the password is dropped. It stays in clear text while a server of an
-    older release could restore the backup.
+    Without the zone's key, the password is dropped.
     """
 
     def encrypt(password: str) -> str:
@@ -56,8 +54,6 @@ def description(call: Call, vm: Vm) -> str:
             encrypted = _console_cipher(one_key, vm.oid).encrypt(password.encode(), None)
         return f"{_PREFIX}{urlsafe_b64encode(encrypted).decode().rstrip('=')}."
 
-    if not call.has(Level.SHARED_FAULTS):
-        return vm.body()
     (body,) = stored_secrets.hidden(Vm.KIND.table, ("body",), (vm.body(),), encrypt)
     return str(body)
 

@@ -6,7 +6,6 @@ from oned.agent.protocol.backups import Capture, RestoreDisks
 from oned.agent.protocol.firmware import FIRMWARE, UNREADABLE_TPM, SavedFirmware
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.resources.images import Image, backups, uefi_variables
 from oned.resources.images.saved_tpms import TPMS, SavedTpm
 from oned.resources.vms.backups import encryption
@@ -17,9 +16,9 @@ from oned.resources.vms.storage import initial_variables
 from oned.resources.vms.storage.initial_tpm import NEW_TPM
 
 
-def include(call: Call, vm: Vm, work: Capture | RestoreDisks) -> None:
-    """Change ``work`` to cover the VM's state, if it has any and the zone's level allows it."""
-    if firmware.state_files(vm) and call.has(Level.SHARED_FAULTS):
+def include(vm: Vm, work: Capture | RestoreDisks) -> None:
+    """Change ``work`` to cover the VM's state, if it has any."""
+    if firmware.state_files(vm):
         work["variables_kind"] = firmware.variables_kind(vm)
         if firmware.tpm_model(vm):
             work["tpm_of"] = vm.oid
@@ -30,7 +29,7 @@ def goes_with(call: Call, vm: Vm, disk_ids: Collection[int]) -> bool:
 
     An older TPM could lock out a system whose boot disk stays as it is.
     """
-    if not (firmware.state_files(vm) and call.has(Level.SHARED_FAULTS)):
+    if not firmware.state_files(vm):
         return False
     disk = initial_variables.boot_disk(call, vm)
     return disk is None or int(disk["DISK_ID"]) in disk_ids
@@ -47,7 +46,7 @@ def give_to_image(
     disk = initial_variables.boot_disk(draft.call, vm)
     # A system on a volatile disk gets an image only now.
     disk_id = int(disk["DISK_ID"]) if disk else min(image_ids, default=-1)
-    if disk_id not in image_ids or not draft.call.has(Level.SHARED_FAULTS):
+    if disk_id not in image_ids:
         return []
     notes = []
     state = SavedFirmware()

@@ -73,7 +73,7 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     else:
         image = _create(draft, vm, datastore, size_mb)
         image.backup_disk_ids = ids
-        for name, value in attributes(call, vm, ids).items():
+        for name, value in attributes(vm, ids).items():
             image.template.set(name, value)
         vm.backups = vm.backups.without_chain()
         if tracks:
@@ -86,16 +86,16 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     return backup._replace(image=image.oid, host=host, label=label, reserved_mb=size_mb)
 
 
-def attributes(call: Call, vm: Vm, disk_ids: set[int]) -> dict[str, str]:
+def attributes(vm: Vm, disk_ids: set[int]) -> dict[str, str]:
     """Return the template attributes for the image of a backup of the disks ``disk_ids``.
 
-    They identify the saved disks, if the zone supports that. BACKUP_SELECTED_DISKS is YES if the
-    backup leaves out a writable disk that has an image.
+    They identify the saved disks. BACKUP_SELECTED_DISKS is YES if the backup leaves out a writable
+    disk that has an image.
     """
     image = Image(name="")
     eligible = settings.eligible(vm)
     saved = [disk for disk in eligible if int(disk["DISK_ID"]) in disk_ids]
-    contents.record(call, image, saved)
+    contents.record(image, saved)
     if any("IMAGE_ID" in disk and disk not in saved for disk in eligible):
         image.template.set("BACKUP_SELECTED_DISKS", "YES")
     return {name: image.template.get(name) for name in image.template.names()}

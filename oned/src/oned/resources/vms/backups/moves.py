@@ -54,11 +54,11 @@ def request(draft: Draft, sizes: Mapping[int, int], job: int) -> None:
     """Move VMs into the backup job ``job``, or out of their job if it is -1.
 
     ``sizes`` maps the ID of each VM to the length of its XML. Moves beyond one batch are queued for
-    the leader to apply later. A zone that does not support the queue yet applies all of them now.
+    the leader to apply later.
     """
     batch = draft.row(MOVES, _Batch, lambda _: None)
     for oid, size in sorted(sizes.items()):
-        if batch.takes(size) or not draft.call.has(MOVES.level):
+        if batch.takes(size):
             _move(draft, draft.edit(Vm, oid), job)
         else:
             draft.put(MOVES, Move(oid, job))
@@ -72,7 +72,7 @@ def settle(draft: Draft, vm: Vm) -> None:
     if move := draft.get(MOVES, vm.oid):
         _move(draft, draft.update(vm), move.job)
     elif vm.backups.job >= 0:
-        # An earlier release could leave a VM in a job that is gone, or that no longer lists it.
+        # A stored VM may name a job that is gone, or that no longer lists it.
         job = BackupJob.load(draft.call.reader, vm.backups.job)
         if job is None or vm.oid not in job.vms:
             _move(draft, draft.update(vm), -1)

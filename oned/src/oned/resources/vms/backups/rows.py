@@ -78,9 +78,8 @@ MESSAGE_LENGTH = 1000
 
 
 def set_requester(draft: Draft, vm: int, caller: Caller) -> None:
-    """Store who asked for a VM's backup, if the zone's level has the table for that."""
-    if draft.call.has(REQUESTERS.level):
-        draft.put(REQUESTERS, Requester(vm, caller.uid, caller.egid))
+    """Store who asked for a VM's backup."""
+    draft.put(REQUESTERS, Requester(vm, caller.uid, caller.egid))
 
 
 def put(draft: Draft, backup: Backup) -> None:
@@ -118,9 +117,9 @@ def _log_end(draft: Draft, backup: Backup, error: str | None) -> None:
 def _count_failure(draft: Draft, backup: Backup, error: str) -> None:
     """Increment the VM's count of failed backups, and store the error.
 
-    Does nothing if the zone's level is too low, or the VM has ended or is not in the backup's job.
+    Does nothing if the VM has ended or is not in the backup's job.
     """
-    vm = Vm.load(draft.call.reader, backup.vm) if draft.call.has(FAILURES.level) else None
+    vm = Vm.load(draft.call.reader, backup.vm)
     if vm and vm.lifecycle_state.exists and backup.job in (-1, vm.backups.job):
         attempts = former.attempts if (former := draft.get(FAILURES, vm.oid)) else 0
         draft.put(FAILURES, Failures(vm.oid, attempts + 1, error[:MESSAGE_LENGTH]))

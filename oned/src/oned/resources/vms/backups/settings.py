@@ -8,7 +8,6 @@ from collections.abc import Mapping
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import backends
 from oned.resources.settings.backup_settings import FIELDS, NO_DISKS
@@ -30,14 +29,14 @@ _DEFAULTS = {
 }
 
 
-def take(call: Call, vm: Vm, origin: Origin) -> None:
+def take(vm: Vm, origin: Origin) -> None:
     """Move a new VM's BACKUP_CONFIG from its user template to ``vm.backups``.
 
     Invalid DISK_IDS are ignored, and an impossible incremental mode becomes FULL. Each of these
-    adds a warning to ``origin.warnings``. Does nothing if the zone's level is below 4.
+    adds a warning to ``origin.warnings``.
     """
     config = vm.template.vector(NAME)
-    if config is None or not call.has(Level.OPERATIONS):
+    if config is None:
         return
     vm.template.remove(NAME)
     try:

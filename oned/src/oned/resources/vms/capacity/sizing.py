@@ -37,8 +37,8 @@ def maximum(vm: Vm, name: str) -> int:
     """Return the VM's VCPU_MAX or MEMORY_MAX (in MB), for the ``name`` "VCPU" or "MEMORY".
 
     This is the limit for a live resize, and 0 means that none is possible. It is 0 if the attribute
-    is missing, for VMs that release 0.2 created or that are bound to NUMA nodes, and for VCPU on
-    aarch64. VCPU_MAX is capped at ``VCPUS_MAX``.
+    is missing, for legacy VMs and those that are bound to NUMA nodes, and for VCPU on aarch64.
+    VCPU_MAX is capped at ``VCPUS_MAX``.
     """
     is_fixed = hardware.is_legacy(vm) or numa.is_bound(vm)
     value = 0 if is_fixed else int(vm.spec.get(f"{name}_MAX") or 0)
@@ -65,7 +65,7 @@ def check_live(vm: Vm, new: Size) -> None:
         if not checks.is_yes(switches, switch, default=True):
             reason = f"HOT_RESIZE/{switch} is off"
         elif hardware.is_legacy(vm):
-            reason = "it was created by release 0.2"
+            reason = "its hardware is too old: it has no OS/HARDWARE_VERSION"
         elif numa.is_bound(vm):
             reason = "it is bound to NUMA nodes"
         elif not (most := maximum(vm, name)):

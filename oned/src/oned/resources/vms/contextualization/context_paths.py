@@ -13,7 +13,6 @@ from oned.model.calls.failures import internal_error
 from oned.model.pools import search
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import rows
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.datastores.attributes import directories
 from oned.resources.datastores.model import Type
@@ -35,7 +34,6 @@ def check(call: Call, vm: Vm, text: str) -> None:
     """
     if not (entries := _entries(text)):
         return
-    call.require(Level.SAFEGUARDS, "FILES")
     if len(entries) > PATHS_MAX or max(map(len, entries)) > _LENGTH_MAX:
         raise internal_error(f"FILES has {PATHS_MAX} paths of {_LENGTH_MAX} characters at most")
     images = (image["name_on_cd"] for image in file_images.for_host(call, vm))
@@ -73,11 +71,10 @@ def names(vm: Vm) -> list[str]:
 def for_host(call: Call, vm: Vm) -> list[ContextPath]:
     """Return the entries of FILES as the host agent needs them to build the context CD.
 
-    Each has its datastore's current rules, and a ``refusal`` if it cannot be used. Returns [] until
-    all servers of the zone support FILES.
+    Each has its datastore's current rules, and a ``refusal`` if it cannot be used.
     """
     entries = _entries(hardware.section(vm, "CONTEXT").get("FILES", ""))
-    if not entries or not call.has(Level.SAFEGUARDS):
+    if not entries:
         return []
     sources = []
     datastores = _datastores(call)

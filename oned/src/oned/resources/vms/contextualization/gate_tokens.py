@@ -15,7 +15,6 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.pools.encryption import KEY_LENGTH, AttributeCipher
 from oned.model.tables import at_rest
-from oned.model.tables.levels import Level
 from oned.resources.vms import callers
 from oned.resources.vms.model import Vm
 
@@ -32,7 +31,6 @@ def grant(call: Call, vm: Vm) -> dict[str, str]:
     Unless the VM already has a valid token, its owner becomes the signer. Raises ``Failure`` if
     OneGate is not available, or if the new signer's TOKEN_PASSWORD is too short.
     """
-    call.require(Level.OPERATIONS, "CONTEXT/TOKEN")
     if not call.config.onegate.endpoint:
         raise internal_error(_NO_ENDPOINT.fit(here()))
     if not token(call, vm):

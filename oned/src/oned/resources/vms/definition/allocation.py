@@ -8,7 +8,6 @@ from oned.model.calls.failures import internal_error, referenced
 from oned.model.common import checks, usage
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.vms import callers
@@ -18,7 +17,7 @@ from oned.resources.vms.history import transitions
 from oned.resources.vms.history.events import CREATION, Event, Stage
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
-from oned.resources.vms.storage import file_images, initial_tpm, volumes
+from oned.resources.vms.storage import file_images, initial_tpm
 from oned.template import Template
 
 RESOURCE: Resource[Vm] = Resource(
@@ -54,8 +53,6 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
         vm.template.remove(name)
     with referenced():
         spec.resolve(draft, vm, origin)
-    if not call.has(Level.SAFEGUARDS) and any(map(volumes.is_thick, vm.spec.vectors("DISK"))):
-        origin.warnings.append("SPARSE = NO has no effect until all servers of the zone know it")
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
     state = _readiness(vm, [draft.edit(Image, oid) for oid in _image_ids(vm)])

@@ -6,7 +6,6 @@ from collections.abc import Callable, Collection
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.settings import backup_settings
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.attributes.schedules import SNAPSHOT_ACTIONS
@@ -24,8 +23,7 @@ def forget_disk(draft: Draft, vm: Vm, number: int, *, is_new: bool = False) -> N
 
     Call this for a removed disk, and with ``is_new`` before adding one, because the VM may still
     refer to a former disk with that ID. A new disk keeps a snapshot that was scheduled for it in
-    advance. DISK_IDS stays if the VM's backup job sets it, or if it would become empty and the
-    zone's servers are too old for that.
+    advance. DISK_IDS stays if the VM's backup job sets it.
     """
 
     def is_outdated(action: ScheduledAction) -> bool:
@@ -78,8 +76,7 @@ def _forget_boot(draft: Draft, vm: Vm, kind: str, number: int) -> None:
 def _forget_selection(draft: Draft, vm: Vm, number: int) -> None:
     """Remove the disk ID ``number`` from BACKUP_CONFIG/DISK_IDS, and warn in the VM's log.
 
-    Does nothing if the VM's backup job sets DISK_IDS. The last ID stays too, if the zone's servers
-    are too old to store an empty selection.
+    Does nothing if the VM's backup job sets DISK_IDS.
     """
     if number not in vm.backups.disk_ids:
         return
@@ -87,11 +84,10 @@ def _forget_selection(draft: Draft, vm: Vm, number: int) -> None:
     if job and job.settings.get("DISK_IDS"):  # It names the same IDs in all its VMs, at each run.
         return
     kept = tuple(it for it in vm.backups.disk_ids if it != number)
-    if kept or draft.call.has(Level.SAFEGUARDS):
-        text = backup_settings.DISK_IDS.format(kept or backup_settings.NO_DISKS)
-        vm.backups = vm.backups.configured(DISK_IDS=text)
-        message = f"BACKUP_CONFIG/DISK_IDS is now {text}: disk {number} was detached"
-        transitions.log(draft, vm, "W", message)
+    text = backup_settings.DISK_IDS.format(kept or backup_settings.NO_DISKS)
+    vm.backups = vm.backups.configured(DISK_IDS=text)
+    message = f"BACKUP_CONFIG/DISK_IDS is now {text}: disk {number} was detached"
+    transitions.log(draft, vm, "W", message)
 
 
 def _cancel(

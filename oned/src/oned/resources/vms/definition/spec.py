@@ -11,7 +11,6 @@ from oned.resources import images
 from oned.resources.datastores import Datastore
 from oned.resources.vms import attributes, domain
 from oned.resources.vms.attributes import requirements
-from oned.resources.vms.attributes.placement import RANKS
 from oned.resources.vms.backups import settings as backups
 from oned.resources.vms.capacity.dedicated import numa, pci
 from oned.resources.vms.contextualization import context, context_paths
@@ -47,7 +46,6 @@ def validate(call: Call, vm: Vm, origin: Origin) -> None:
     hardware.check_capacity(vm.template)
     vm.template.remove(warnings.ATTRIBUTE)  # those of its VM template
     origin.warnings.extend(attributes.validate_new(vm, origin.template))
-    attributes.check_level(call, vm.template)
     hardware.check_password(vm.template, origin.template)
 
 
@@ -68,15 +66,13 @@ def check_template(new: Template, old: Template) -> None:
     checks.warn(new, *attributes.stored_warnings(new))
 
 
-def updated(call: Call, vm: Vm, old: Template) -> None:
+def updated(_call: Call, vm: Vm, old: Template) -> None:
     """Refresh the warnings and scheduling requirements in ``vm.template``, after an update.
 
     ``old`` is the user template before the update. An update changes no hardware, so faults only
-    cause warnings. ``Failure`` is raised only for settings that need a higher zone level. Values
-    that repeat the VM's TEMPLATE, and plain labels such as OS = linux, cause no warning.
+    cause warnings. Values that repeat the VM's TEMPLATE, and plain labels such as OS = linux, cause
+    none.
     """
-    ranks = Template.stored(attribute for attribute in vm.template if attribute.name in RANKS)
-    attributes.check_level(call, ranks, old)
     vm.template.remove(warnings.ATTRIBUTE)
     checked = Template.stored(
         attribute
@@ -111,7 +107,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     origin.warnings.extend(hardware.warnings(user_template))
     uuid = hardware.given_uuid(user_template)
     hardware.resolve(vm, draft.call.fresh)
-    hardware.prefer_q35(draft.call, vm)
+    hardware.prefer_q35(vm)
     if uuid:
         uuids.claim(draft, vm, uuid)
     numa.resolve(vm)
@@ -130,7 +126,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
             vm.spec.add(name, Vector(device))
     set_automatic_requirements(vm, _common_clusters(vm))
     volumes.check_local_copies(vm)
-    backups.take(draft.call, vm, origin)
+    backups.take(vm, origin)
 
     variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:

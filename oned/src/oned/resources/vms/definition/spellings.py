@@ -1,9 +1,9 @@
 """Return the items of a VM's TEMPLATE to clients as they wrote them.
 
-TEMPLATE is stored in canonical form (``YES``, ``x86_64``, no empty items), which libvirt and
-servers of level 3 rely on. Clients compare what they sent with what they get, so other
-spellings are recorded in one item of OS and put back when the VM is shown. Numbers and sizes are
-always shown in canonical form, because clients calculate with them.
+TEMPLATE is stored in canonical form (``YES``, ``x86_64``, no empty items), which libvirt relies on.
+Clients compare what they sent with what they get, so other spellings are recorded in one item of OS
+and put back when the VM is shown. Numbers and sizes are always shown in canonical form, because
+clients calculate with them.
 
 ``vm.spec`` is that TEMPLATE.
 """
@@ -103,7 +103,7 @@ def restore(vm: Vm) -> Vm:
     system = dict(hardware.section(vm, "OS"))
     if recorded := system.pop(_KEY, ""):
         vm.spec.set("OS", Vector(system))
-        # Level 3 stores any item that a user writes, so the record may be garbage.
+        # A legacy VM has any item that its user wrote, so the record may be garbage.
         with suppress(ValueError, LookupError, TemplateError):
             _apply(vm, parse_qsl(recorded, keep_blank_values=True, max_num_fields=NAMES_MAX))
     return vm

@@ -38,7 +38,7 @@ def _path(vm: Vm, use: str, directory: str) -> str:
     if file_images.has(vm, use):
         return f"{directory}/{use.lower()}"
     path = section(vm, "OS").get(use, "")
-    return path if path.startswith("/") else ""  # Level 3 stores values such as NO.
+    return path if path.startswith("/") else ""  # A legacy VM may have a value such as NO.
 
 
 def _root(device: str) -> str:

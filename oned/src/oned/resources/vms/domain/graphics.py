@@ -57,7 +57,7 @@ def unknown_password(call: Call) -> str:
 def finish(domain: Domain) -> None:
     """Add the channel of SPICE's agent, and a controller for it if needed, for a SPICE console.
 
-    The agent shares the clipboard and resizes the screen. A VM that release 0.2 created gets no
+    The agent shares the clipboard and resizes the screen. A legacy VM gets no
     channel.
     """
     vm = domain.vm

@@ -3,7 +3,6 @@
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes
-from oned.model.tables.levels import Level
 from oned.resources.settings.vm_settings.fields import ARM, EMULATOR
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.domain.device_xml import add
@@ -11,17 +10,12 @@ from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 
 
-def check(call: Call, vm: Vm) -> None:
-    """Raise ``Failure`` if the VM's machine type or one of its FEATURES does not suit OS/ARCH.
-
-    An aarch64 guest is also refused until all servers of the zone support it.
-    """
+def check(_call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` if the VM's machine type or one of its FEATURES does not suit OS/ARCH."""
     is_arm = hardware.is_arm(vm)
     features = hardware.without_disabled("FEATURES", hardware.section(vm, "FEATURES"))
     if is_arm != hardware.machine_type(vm).startswith("virt"):
         raise internal_error("OS/MACHINE must be virt for aarch64, and pc or q35 for x86")
-    if is_arm:
-        call.require(Level.OPERATIONS, "An aarch64 guest")
     if "GIC" in features and not is_arm:
         raise internal_error("FEATURES/GIC needs OS/ARCH = aarch64")
     for name in ("APIC", "PAE", "HYPERV", "PVPANIC") if is_arm else ():

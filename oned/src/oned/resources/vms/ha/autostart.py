@@ -25,11 +25,10 @@ def candidates(call: Call, host_id: int, boot_id: str) -> list[int] | None:
 
     Returns:
         All of the host's VMs if ``boot_id`` differs from the stored one, and [] if none is stored
-        yet. None if ``boot_id`` need not be stored, because it is unchanged or the zone's servers
-        are too old.
+        yet. None if ``boot_id`` need not be stored, because it is unchanged.
     """
     known = BOOTS.get(call.reader, host_id)
-    if not call.has(BOOTS.level) or (known and known.boot_id == boot_id):
+    if known and known.boot_id == boot_id:
         return None
     return sorted(call.load(Host, host_id).vms) if known else []
 

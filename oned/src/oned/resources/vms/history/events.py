@@ -7,9 +7,6 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
-from oned.model.tables.levels import Level
-
-LEVEL = Level.SHARED_FAULTS
 
 BACKUP = -1
 """The operation ID of a whole backup, from the queue until its data is stored."""

@@ -88,11 +88,8 @@ def close(draft: Draft, record: HistoryRecord) -> None:
     """Store the final accounting row of an ended history record, unless it is already final.
 
     It describes the VM as it was before this transaction, whose changes belong to the next record.
-    Does nothing until all servers of the zone support the accounting table.
     """
     call = draft.call
-    if not call.has(LEDGER.level):
-        return
     row = draft.get(LEDGER, series.key(record.oid, record.seq))
     if row is None or not row.etime:
         counters = traffic(call, record) or (row.traffic if row else "")

@@ -6,7 +6,7 @@ from oned.model.common import checks
 from oned.model.pools import xml
 from oned.model.tables import series
 from oned.resources.vms.history import ledger
-from oned.resources.vms.history.events import LEVEL, Event
+from oned.resources.vms.history.events import Event
 from oned.resources.vms.model import HistoryRecord, Vm
 
 
@@ -28,11 +28,10 @@ def open_record(draft: Draft, vm: Vm, record: HistoryRecord) -> None:
 def log(draft: Draft, vm: Vm, severity: str, message: str, *events: Event) -> None:
     """Add a line to the VM's log, which is replicated with the change that it describes.
 
-    The ``events`` are stored with it, if the zone's level allows that.
+    The ``events`` are stored with it.
     """
     entry = {"TIME": draft.call.now, "SEVERITY": severity, "MESSAGE": message}
-    stored = events if events and draft.call.has(LEVEL) else ()
-    marks = "".join([xml.record("EVENT", event._asdict()) for event in stored])
+    marks = "".join([xml.record("EVENT", event._asdict()) for event in events])
     row = series.LOG.row(vm.oid, draft.new_id(series.LOG.table), xml.record("ENTRY", entry, marks))
     draft.put(series.LOG.rows, row, is_new=True)
 

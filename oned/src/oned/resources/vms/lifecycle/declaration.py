@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from oned.agent.protocol import Work
 from oned.model.calls.call import Call
-from oned.model.tables.levels import Level
+from oned.model.tables.levels import FLOOR
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle.placements import Role
 from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, Run, Timeout
@@ -62,7 +62,7 @@ class Kind:
     begins_in: tuple[State, ...]
     ends_in: tuple[State, ...] = ()
     actions: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
-    level: Level = Level.OPERATIONS
+    level: int = FLOOR
     replaces: tuple[str, ...] = ()
     is_hidden: bool = False
     checks_quota: bool = True

@@ -118,14 +118,12 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
     log.
 
     Raises:
-        Failure: the zone's feature level, the VM's state, a quota or the operation itself refuses
-            it; the VM was imported read-only; or its data may be outdated after a restore of the
-            zone.
+        Failure: the zone's level, the VM's state, a quota or the operation itself refuses it; the
+            VM was imported read-only; or its data may be outdated after a restore of the zone.
     """
-    call = draft.call
     kind = operation.KIND
     caller = draft.call.caller
-    call.require(kind.level, f'Action "{kind.name}"')
+    draft.call.require(kind.level, f'Action "{kind.name}"')
     if vm.read_only and kind.name != "delete-db":
         raise action_error(f"VM [{vm.oid}] was imported read-only: {vm.read_only}")
     restore_guard.check_start(draft, vm, kind.name)
@@ -142,8 +140,7 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
         )
         following = operation.begin(run)
         if isinstance(following, Step):
-            if call.has(store.OPERATIONS.level):
-                run.open = run.current._replace(id=draft.new_id(store.OPERATIONS.name))
+            run.open = run.current._replace(id=draft.new_id(store.OPERATIONS.name))
             if not kind.is_hidden:
                 vm.resched = 0
         reporting.note_request(run)

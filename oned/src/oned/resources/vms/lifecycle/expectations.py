@@ -4,8 +4,6 @@ from oned.agent.protocol import Work
 from oned.agent.protocol.devices import TPM_STATE
 from oned.agent.protocol.expectations import Expected
 from oned.agent.protocol.system_snapshots import description_file
-from oned.model.calls.call import Call
-from oned.model.tables.levels import Level
 from oned.resources.images.snapshot_tree import EMPTY
 from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.model import Vm
@@ -15,14 +13,13 @@ _ACTIONS = frozenset(("delete", "delete-disk", "vacate", "save", "save-disk", "s
 """Saving deletes snapshots of an image. Storing copies what the next order deletes."""
 
 
-def added(call: Call, vm: Vm, work: Work) -> Work:
+def added(vm: Vm, work: Work) -> Work:
     """Return ``work``, a request to a host, with the VM's known disks and files under the key
     ``expected``.
 
-    Return it unchanged if its action cannot lead to a deletion, if it has that key, or if the zone
-    has not yet been upgraded to the feature level for it.
+    Return it unchanged if its action cannot lead to a deletion, or if it has that key.
     """
-    if work["action"] not in _ACTIONS or "expected" in work or not call.has(Level.SHARED_FAULTS):
+    if work["action"] not in _ACTIONS or "expected" in work:
         return work
     next_ids = {
         disks.file_name(disk): vm.snapshots.get(int(disk["DISK_ID"]), EMPTY).next_id
@@ -38,9 +35,9 @@ def added(call: Call, vm: Vm, work: Work) -> Work:
     return {**work, "expected": Expected(disks=next_ids, files=files)}
 
 
-def added_for_move(call: Call, vm: Vm, work: Work) -> Work:
+def added_for_move(vm: Vm, work: Work) -> Work:
     """Return what ``added`` does, marked so that files of other tools move with the VM's."""
-    work = added(call, vm, work)
+    work = added(vm, work)
     if "expected" not in work:
         return work
     return {**work, "expected": {**work["expected"], "is_moving": True}}

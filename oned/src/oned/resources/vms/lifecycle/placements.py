@@ -34,7 +34,7 @@ class Placement(NamedTuple):
     ``host_id`` is negative and unique, and its ``hostname`` is a storage host, or empty for any.
 
     Attributes:
-        epoch: higher than that of all earlier placements; 0 if it began below level 4.
+        epoch: higher than that of all earlier placements; 0 if a conversion derived the row.
         port: of the console; 0 without one.
         remaining: for a retired one, the work that its host has yet to do, as a JSON list.
         directory: for a stored one, where its files are if they have left the system datastore.

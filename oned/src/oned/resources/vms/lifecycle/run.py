@@ -153,7 +153,7 @@ class Run:
         """
         machine = work.machine(self.call, self.vm_at(role))
         # A former host may get this work much later, when the VM has other disks.
-        return expectations.added(self.call, self.vm, {"action": action, "machine": machine})
+        return expectations.added(self.vm, {"action": action, "machine": machine})
 
     def log(self, severity: str, message: str) -> None:
         """Add a line to the VM's log. ``severity`` is "I", "W" or "E"."""
@@ -265,7 +265,7 @@ class Run:
         else:
             demand.check_cluster_quota(draft, vm, host.cluster_id)
             port = existing.port if existing else vnc_ports.assign_second(draft, vm, host.oid)
-        epoch = draft.new_id(PLACEMENTS.name) if self.call.has(PLACEMENTS.level) else 0
+        epoch = draft.new_id(PLACEMENTS.name)
         new = Placement(
             *(vm.oid, epoch, role.value, host.oid, host.name, host.cluster_id, host.vm_mad),
             *(datastore.oid, datastore.tm_mad, *self._needs(datastore), port),
@@ -335,9 +335,8 @@ class Run:
         for that host, which the host then cancels. ``purpose`` is the operation's kind, ``RETIRE``
         for a former host's clean-up, or ``INTERPOSED`` for work that must precede the current step.
         """
-        wanted = expectations.added(self.call, self.vm, wanted)
-        if self.call.has(PLACEMENTS.level):
-            wanted = {**wanted, "machine": {**wanted["machine"], "epoch": placement.epoch}}
+        wanted = expectations.added(self.vm, wanted)
+        wanted = {**wanted, "machine": {**wanted["machine"], "epoch": placement.epoch}}
         if placement.is_stored:
             directory = placement.directory or wanted["machine"]["directory"]
             wanted["machine"].update(directory=directory, is_stored=True, nics=[])

@@ -5,10 +5,9 @@ It is built for the host and datastore in the VM's current history record.
 
 from collections.abc import Mapping
 
-from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
+from oned.agent.protocol import Boot, Machine, Nic, Prepare, Save
 from oned.agent.protocol.placements import TakeOver
 from oned.model.calls.call import Call
-from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.datastores import Datastore
 from oned.resources.networks import bandwidth, filtering
@@ -36,8 +35,7 @@ def machine(call: Call, vm: Vm) -> Machine:
         vector for vector in vm.spec.vectors("DISK") if not volumes.is_in_directory(vector)
     ]:
         description["volumes"] = [volumes.reference(call, disk) for disk in outside]
-    links = list(filter(volumes.is_in_place, volumes.files(vm.spec.vectors("DISK"))))
-    if links and call.has(Level.SAFEGUARDS):
+    if links := list(filter(volumes.is_in_place, volumes.files(vm.spec.vectors("DISK")))):
         description["links"] = list(map(disks.file_name, links))
     if state_files := firmware.state_files(vm):
         description["state_files"] = state_files
@@ -99,18 +97,12 @@ def boot(call: Call, vm: Vm) -> Boot:
     """
     where = machine(call, vm)
     context = hardware.section(vm, "CONTEXT")
-    # Only the agent of a level 3 server reads these.
-    bridges = {
-        nic["BRIDGE"]: Bridge(name=nic["BRIDGE"], phydev=nic.get("PHYDEV", ""))
-        for nic in vm.spec.vectors("NIC")
-        if nic["VN_MAD"] == "bridge"
-    }
     drives = [drive(call, disk) for disk in vm.spec.vectors("DISK")]
     order = Boot(
         action="boot",
         machine=where,
         xml=domain.build_xml(call, vm, where, drives),
-        bridges=list(bridges.values()),
+        bridges=[],
         context_disk=disks.file_name(context) if context else "",
         context=dict(context.items()),
     )
@@ -135,13 +127,9 @@ def save(call: Call, vm: Vm) -> Save | None:
     }
     if not targets:
         return None
-    order = Save(action="save", machine=machine(call, vm), disks=targets)
-    if call.has(Level.SAFEGUARDS):
-        references = (volumes.reference(call, disk) for disk in vm.spec.vectors("DISK"))
-        order["formats"] = {
-            volume["name"]: volume["format"] for volume in references if volume["name"] in targets
-        }
-    return order
+    references = (volumes.reference(call, disk) for disk in vm.spec.vectors("DISK"))
+    formats = {it["name"]: it["format"] for it in references if it["name"] in targets}
+    return Save(action="save", machine=machine(call, vm), disks=targets, formats=formats)
 
 
 def drive(call: Call, disk: Mapping[str, str]) -> Drive:

@@ -11,7 +11,6 @@ from oned.agent.protocol.guests import Booted
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Host
 from oned.resources.vms.machine import cpus, hardware
 from oned.resources.vms.machine.processors import Processor
@@ -23,7 +22,7 @@ _NAMED = "custom"
 
 
 def reported(result: Result) -> Booted:
-    """Return what the result of a boot says about the domain. Older agents say nothing."""
+    """Return what the result of a boot says about the domain; it may say nothing."""
     details = result.get("details", {})
     return Booted(*(str(details.get(name, "")) for name in Booted._fields))
 
@@ -32,32 +31,29 @@ def record(call: Call, vm: Vm, domain: Booted | None = None) -> None:
     """Set the BOOTED_* items of OS for a guest that has booted on the VM's host as ``domain``.
 
     What ``domain`` does not say is derived from the host's report. An item is removed if that says
-    too little, and left alone until all servers of the zone support it.
+    too little.
     """
     machine, mode = domain or Booted()
-    if call.has(Level.FITNESS):
-        _store(vm, hardware.BOOTED_MACHINE, machine or _at_home(call, vm))
+    _store(vm, hardware.BOOTED_MACHINE, machine or _at_home(call, vm))
     record_cpu(call, vm, cpus.of_host(call, vm) if mode == cpus.PASSTHROUGH else None)
-    record_processor(call, vm, _processor_at_home(call, vm, mode))
+    record_processor(vm, _processor_at_home(call, vm, mode))
 
 
 def record_cpu(call: Call, vm: Vm, cpu: cpus.Cpu | None = None) -> None:
     """Set OS/BOOTED_CPU to what the VM's host gives of ``cpu``, by default of the VM's own."""
-    if call.has(Level.SHARED_FAULTS):
-        _store(vm, hardware.BOOTED_CPU, cpus.at_home(call, vm, cpu).format())
+    _store(vm, hardware.BOOTED_CPU, cpus.at_home(call, vm, cpu).format())
 
 
-def record_processor(call: Call, vm: Vm, seen: Processor) -> None:
+def record_processor(vm: Vm, seen: Processor) -> None:
     """Set OS/BOOTED_HOST_CPU to what the guest has seen of a physical CPU."""
-    if call.has(Level.MAINTENANCE):
-        _store(vm, hardware.BOOTED_HOST_CPU, seen.format())
+    _store(vm, hardware.BOOTED_HOST_CPU, seen.format())
 
 
 def keep_cpu(call: Call, vm: Vm) -> None:
     """Record the guest's CPU from the VM's last host if it is missing, before the VM leaves it."""
     if hardware.BOOTED_CPU not in hardware.section(vm, "OS"):
         record_cpu(call, vm)
-    record_processor(call, vm, processor(call, vm))
+    record_processor(vm, processor(call, vm))
 
 
 def accept_host(call: Call, vm: Vm) -> None:
@@ -65,7 +61,7 @@ def accept_host(call: Call, vm: Vm) -> None:
     seen = processor(call, vm)
     mode = cpus.PASSTHROUGH if seen.model or seen.signature else _NAMED
     record_cpu(call, vm, cpus.of_last_boot(call, vm))
-    record_processor(call, vm, _processor_at_home(call, vm, mode))
+    record_processor(vm, _processor_at_home(call, vm, mode))
 
 
 def processor(call: Call, vm: Vm) -> Processor:

@@ -1,7 +1,7 @@
 """Resolves the CPU model and flags with which a VM boots on a host.
 
-A *flag* is a CPU feature to require, or with a minus to remove. A legacy VM keeps the CPU model of
-release 0.2.
+A *flag* is a CPU feature to require, or with a minus to remove. A legacy VM gets no default CPU
+model.
 """
 
 from oned.model.calls.call import Call

@@ -1,15 +1,10 @@
-"""Looks up defaults for the attributes that a VM omits: in its host, its cluster, then the zone.
-
-Below zone level 4, which means that an older server is still present, only the defaults for
-CPU_MODEL apply.
-"""
+"""Looks up defaults for the attributes that a VM omits: in its host, its cluster, then the zone."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from itertools import chain
 
 from oned.model.calls.call import Call
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import Host
@@ -20,34 +15,30 @@ from oned.resources.vms.model import Vm
 
 
 class Defaults:
-    """The defaults for a VM on a host. Malformed ones, which level 3 stores, are skipped."""
+    """The defaults for a VM on a host. Malformed ones in a stored template are skipped."""
 
     def __init__(self, call: Call, vm: Vm, host: Host | None = None) -> None:
         """Read the templates of ``host``, by default the VM's own, and of its cluster and zone."""
         host = host or call.view(Host, vm.current_history.hid)
         holders = (host, call.view(Cluster, host.cluster_id), call.view(Zone, call.zone_id))
         self._templates = [holder.template for holder in holders]
-        self._is_active = call.has(Level.OPERATIONS)
 
     def has_any(self, names: Iterable[str]) -> bool:
         """Return True if the host, its cluster or the zone has an attribute of these names."""
         return not set(names).isdisjoint(chain(*(holder.names() for holder in self._templates)))
 
     def single(self, name: str) -> str:
-        """Return the first valid default for a plain attribute.
-
-        Returns "" if there is none, or the zone's level is too low for such defaults.
-        """
+        """Return the first valid default for a plain attribute, or "" if there is none."""
         values = (
             SINGLES[name].read(template.get(name), "")
             for template in self._templates
             if name in template
         )
-        return next(filter(None, values), "") if self._is_active else ""
+        return next(filter(None, values), "")
 
     def layers(self, name: str) -> Iterator[dict[str, str]]:
         """Yield the valid items of the vector ``name`` in the host, the cluster and the zone."""
-        for template in self._templates if self._is_active or name == "CPU_MODEL" else ():
+        for template in self._templates:
             if vector := template.vector(name):
                 yield fields.valid_items(VECTORS[name], vector)
 
@@ -97,7 +88,7 @@ def to_pin(call: Call, vm: Vm, host: Host) -> dict[str, dict[str, str]]:
     They are keyed by attribute name. Returns {} if none apply, as for a VM that was deployed
     before.
     """
-    if vm.record or hardware.is_legacy(vm) or not call.has(Level.OPERATIONS):
+    if vm.record or hardware.is_legacy(vm):
         return {}
     defaults = Defaults(call, vm, host)
     if host.template.get("ARCH") != fields.ARM and not defaults.has_any(PINNED):

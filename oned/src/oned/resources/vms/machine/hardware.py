@@ -17,11 +17,9 @@ from typing import NamedTuple
 from urllib.parse import parse_qsl, urlencode
 from uuid import UUID
 
-from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.tables import at_rest
-from oned.model.tables.levels import Level
 from oned.resources.settings.vm_settings import fields
 from oned.resources.settings.vm_settings.defaults import PINNED
 from oned.resources.vms import attributes
@@ -191,7 +189,7 @@ def pinned_defaults(vm: Vm, name: str) -> dict[str, str]:
 def _parse_defaults(stored: str, name: str) -> Mapping[str, str]:
     """Return the valid items for the vector ``name`` in the text of OS/HARDWARE_DEFAULTS.
 
-    They are validated again, because servers of zone level 3 store any item that a user writes.
+    They are validated again, because a legacy VM has any item that its user wrote.
     """
     items = {path.removeprefix(f"{name}."): text for path, text in parse_qsl(stored)}
     return fields.valid_items(PINNED[name], items)
@@ -307,7 +305,7 @@ def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
     arm = implies_arm(system)
     machine = system.get("MACHINE", "")
     loader = system.get("FIRMWARE", "UEFI" if arm else "BIOS")
-    if loader != "UEFI" and not loader.startswith("/"):  # level 3 stores any spelling of BIOS
+    if loader != "UEFI" and not loader.startswith("/"):  # a legacy VM may have any word
         return _Platform(arm, machine=machine or ("virt" if arm else ""))
     is_secure = checks.is_yes(system, "FIRMWARE_SECURE")
     smm = not arm and (is_secure or loader.endswith(SECURE_LOADERS))
@@ -318,9 +316,9 @@ def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
 
 @cached_by_spec
 def is_legacy(vm: Vm) -> bool:
-    """Return True if an old server, of zone level 3, created the VM.
+    """Return True if the VM has no OS/HARDWARE_VERSION.
 
-    Its guest keeps the CPU model and PCI slots of that release.
+    Its guest keeps the CPU model and PCI slots that such VMs have always had.
     """
     return _VERSION not in section(vm, "OS")
 
@@ -330,18 +328,16 @@ def is_imported(vm: Vm) -> bool:
     return section(vm, "OS").get(_VERSION) == _IMPORTED
 
 
-def prefer_q35(call: Call, vm: Vm) -> None:
+def prefer_q35(vm: Vm) -> None:
     """Mark a VM so that its machine type defaults to q35 if it uses UEFI.
 
-    Call this only before its first boot. Does nothing until all servers of the zone support the
-    mark.
+    Call this only before its first boot.
     """
-    if call.has(Level.FITNESS):
-        set_item(vm, "OS", _VERSION, _UEFI_ON_Q35)
+    set_item(vm, "OS", _VERSION, _UEFI_ON_Q35)
 
 
 def has_former_default(vm: Vm) -> bool:
-    """Return True if the VM uses UEFI on machine type pc only because that was once the default.
+    """Return True if the VM uses UEFI on machine type pc because ``prefer_q35`` never marked it.
 
     A new VM from the same template would get q35. Returns False for a legacy VM.
     """

@@ -13,21 +13,20 @@ from oned.resources.vms.model import Vm
 
 
 def register(registry: Registry) -> None:
-    with registry.since(MEMBERS.level):
-        registry.write(
-            "one.vm.vmgroupadd",
-            _add,
-            *(integer("id"), integer("vmgroup_id"), string("role")),
-            rights=("MANAGE VM",),
-            summary="Give a virtual machine a role in a VM group that the caller may use",
-        )
-        registry.write(
-            "one.vm.vmgroupdel",
-            _remove,
-            integer("id"),
-            rights=("MANAGE VM",),
-            summary="Remove a virtual machine from its VM group",
-        )
+    registry.write(
+        "one.vm.vmgroupadd",
+        _add,
+        *(integer("id"), integer("vmgroup_id"), string("role")),
+        rights=("MANAGE VM",),
+        summary="Give a virtual machine a role in a VM group that the caller may use",
+    )
+    registry.write(
+        "one.vm.vmgroupdel",
+        _remove,
+        integer("id"),
+        rights=("MANAGE VM",),
+        summary="Remove a virtual machine from its VM group",
+    )
 
 
 def _edit(draft: Draft, oid: int, action: str) -> Vm:

@@ -16,15 +16,14 @@ from oned.resources.vms.scheduler import emptying
 
 
 def register(registry: Registry) -> None:
-    with registry.since(maintenance.MAINTENANCES.level):
-        registry.read(
-            "one.host.maintenance",
-            _maintenance,
-            integer("id"),
-            where=Where.LEADER,
-            rights=verbs.needed(Right.USE, Host.KIND),
-            summary="The progress of a host's maintenance, as XML (not in OpenNebula)",
-        )
+    registry.read(
+        "one.host.maintenance",
+        _maintenance,
+        integer("id"),
+        where=Where.LEADER,
+        rights=verbs.needed(Right.USE, Host.KIND),
+        summary="The progress of a host's maintenance, as XML (not in OpenNebula)",
+    )
 
 
 def _maintenance(call: Call, oid: int) -> str:

@@ -6,7 +6,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms import lifecycle
@@ -16,18 +15,17 @@ from oned.resources.vms.operations.migrate import MODES, choose
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.migrate",
-            _migrate,
-            *(integer("id"), integer("host_id"), Parameter("live", Type.BOOLEAN)),
-            Parameter("enforce", Type.BOOLEAN, default=False),
-            Parameter("datastore_id", Type.INT, default=-1),
-            Parameter("type", Type.INT, default=0),
-            Parameter("force", Type.BOOLEAN, default=False),
-            rights=("ADMIN VM", "MANAGE HOST"),
-            summary="Migrate live, or by checkpoint (0), poweroff (1) or poweroff-hard (2)",
-        )
+    registry.write(
+        "one.vm.migrate",
+        _migrate,
+        *(integer("id"), integer("host_id"), Parameter("live", Type.BOOLEAN)),
+        Parameter("enforce", Type.BOOLEAN, default=False),
+        Parameter("datastore_id", Type.INT, default=-1),
+        Parameter("type", Type.INT, default=0),
+        Parameter("force", Type.BOOLEAN, default=False),
+        rights=("ADMIN VM", "MANAGE HOST"),
+        summary="Migrate live, or by checkpoint (0), poweroff (1) or poweroff-hard (2)",
+    )
 
 
 def _migrate(  # noqa: PLR0917
@@ -53,7 +51,6 @@ def _migrate(  # noqa: PLR0917
     )
     if force:
         call.authorize(needs(Right.ADMIN, vm, Vm.KIND), needs(Right.ADMIN, host, Host.KIND))
-        call.require(Level.MAINTENANCE, "A forced migration")
     if datastore_id != -1:
         call.load_authorized(Datastore, datastore_id, Right.USE)
     if mode not in MODES:

@@ -13,7 +13,7 @@ from oned.model.common import verbs
 from oned.model.pools import xml
 from oned.model.tables import series
 from oned.resources.vms.history import lines
-from oned.resources.vms.history.events import CREATION, FIREWALL, LEVEL
+from oned.resources.vms.history.events import CREATION, FIREWALL
 from oned.resources.vms.lifecycle import Run, store
 from oned.resources.vms.lifecycle.run import RETIRE
 from oned.resources.vms.methods import endings
@@ -25,19 +25,18 @@ _STATUSES = {"queued": "open", "open": "open", "done": "done"}
 
 def register(registry: Registry) -> None:
     """Register the API method ``one.vm.outcome``."""
-    with registry.since(LEVEL):
-        registry.read(
-            "one.vm.outcome",
-            _outcome,
-            integer("id"),
-            Parameter("method", Type.STRING, default=""),
-            Parameter("position", Type.INT, default=-1),
-            where=Where.LEADER,
-            rights=verbs.needed(Right.USE, Vm.KIND),
-            summary="The POSITION of a VM's log, and the STATUS (none, open, done or failed) of the"
-            " caller's first call of a method since an earlier position; -1 is the VM's creation"
-            " (not in OpenNebula)",
-        )
+    registry.read(
+        "one.vm.outcome",
+        _outcome,
+        integer("id"),
+        Parameter("method", Type.STRING, default=""),
+        Parameter("position", Type.INT, default=-1),
+        where=Where.LEADER,
+        rights=verbs.needed(Right.USE, Vm.KIND),
+        summary="The POSITION of a VM's log, and the STATUS (none, open, done or failed) of the"
+        " caller's first call of a method since an earlier position; -1 is the VM's creation"
+        " (not in OpenNebula)",
+    )
 
 
 def _outcome(call: Call, oid: int, method: str, position: int) -> str:

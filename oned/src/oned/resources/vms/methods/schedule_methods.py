@@ -7,7 +7,6 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import verbs
-from oned.model.tables.levels import Level
 from oned.resources.vms import lifecycle
 from oned.resources.vms.attributes.schedules import NAME
 from oned.resources.vms.definition.allocation import RESOURCE
@@ -23,24 +22,23 @@ def register(registry: Registry) -> None:
     vm = integer("id")
     action = integer("sched_id")
     definition = template("template")
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.schedadd", _add, vm, definition, rights=rights, summary="Schedule an action"
-        )
-        registry.write(
-            "one.vm.schedupdate",
-            _update,
-            *(vm, action, definition),
-            rights=rights,
-            summary="Change a scheduled action",
-        )
-        registry.write(
-            "one.vm.scheddelete",
-            _delete,
-            *(vm, action),
-            rights=rights,
-            summary="Delete a scheduled action",
-        )
+    registry.write(
+        "one.vm.schedadd", _add, vm, definition, rights=rights, summary="Schedule an action"
+    )
+    registry.write(
+        "one.vm.schedupdate",
+        _update,
+        *(vm, action, definition),
+        rights=rights,
+        summary="Change a scheduled action",
+    )
+    registry.write(
+        "one.vm.scheddelete",
+        _delete,
+        *(vm, action),
+        rights=rights,
+        summary="Delete a scheduled action",
+    )
 
 
 def _add(call: Call, oid: int, given: TemplateArgument) -> int:

@@ -36,13 +36,7 @@ from oned.resources.vms.steps.hotplug import devices
 
 @WRITTEN.of(Vm)
 def _update_rows(draft: Draft, vm: Vm) -> None:
-    """Update a VM's security group memberships and firewall rows whenever the VM is written.
-
-    Does nothing until all servers of the zone support these rows. The data migration after that
-    upgrade rewrites older VMs, which then join the default group here.
-    """
-    if not draft.call.has(MEMBERS.level):
-        return
+    """Update a VM's security group memberships and firewall rows whenever the VM is written."""
     body = security.ports(vm) if vm.record else ""
     if body or not vm.keeps_spec():
         _update_members(draft, vm)
@@ -83,18 +77,17 @@ def register(registry: Registry) -> None:
     """Register ``one.vm.attachsg``, ``one.vm.detachsg`` and ``one.vm.firewall``."""
     manage = verbs.needed(Right.MANAGE, Vm.KIND)
     use = verbs.needed(Right.USE, SecurityGroup.KIND)
-    with registry.since(MEMBERS.level):
-        for verb, rights, summary in (
-            ("attach", (*manage, *use), "Add a security group to a NIC"),
-            ("detach", manage, "Remove a security group from a NIC"),
-        ):
-            registry.write(
-                f"one.vm.{verb}sg",
-                partial(_change, attaches=verb == "attach"),
-                *(integer("id"), integer("nic_id"), integer("secgroup_id")),
-                rights=rights,
-                summary=summary,
-            )
+    for verb, rights, summary in (
+        ("attach", (*manage, *use), "Add a security group to a NIC"),
+        ("detach", manage, "Remove a security group from a NIC"),
+    ):
+        registry.write(
+            f"one.vm.{verb}sg",
+            partial(_change, attaches=verb == "attach"),
+            *(integer("id"), integer("nic_id"), integer("secgroup_id")),
+            rights=rights,
+            summary=summary,
+        )
     registry.read(
         "one.vm.firewall",
         _firewall,
@@ -131,7 +124,7 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
             reason=f"The NIC {'already has' if attaches else 'does not have'} this security group",
         )
     with Draft(call) as draft:
-        items = security.group_items(call, groups ^ {group_id}, are_own="NETWORK_ID" in nic)
+        items = security.group_items(groups ^ {group_id}, are_own="NETWORK_ID" in nic)
         devices.update_nic(draft.update(vm), nic_id, items)
         done = "attached to" if attaches else "detached from"
         line = f"security group {group_id} {done} NIC {nic_id} by {call.caller.uname}"

@@ -42,7 +42,6 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     own = [key for key in BANDWIDTH_LIMITS if key in given]
     link = _current(call, network, nic)
     items = {**nic, **link, **_limits(link, nic), **{key: given[key] for key in own}}
-    # A server of level 3 stores limits that are off, and knows no OWN_LIMITS.
     if bandwidth.limits(items) or bandwidth.limits(link):
         items |= own_limits(nic, own)
     bandwidth.check(items)

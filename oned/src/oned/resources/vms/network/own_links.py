@@ -47,11 +47,11 @@ def has_imported_form(nic: Items) -> bool:
 def kept(call: Call, nic: Items, link: Items) -> list[str]:
     """Return the settings that ``nic`` keeps when it is updated with its network's new ``link``."""
     keys = differing(nic, link) if has_imported_form(nic) else []
-    if not keys or not call.has(first_links.ROWS.level) or activation.read(call.reader) is None:
+    if not keys or activation.read(call.reader) is None:
         return []
     if VERSION in nic:
         return [key for key in keys if key in nic.get(OWN_LINK, "").split()]
     first = first_links.read(call, int(nic["NETWORK_ID"]), int(nic["AR_ID"]))
-    if first is None:  # The update began at a lower level. In doubt, do not untag a port.
+    if first is None:  # The first update recorded nothing. In doubt, do not untag a port.
         return [key for key in keys if key not in link]
     return [key for key in differing(nic, first) if key in keys]

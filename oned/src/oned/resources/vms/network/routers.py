@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.networks import definitions
 from oned.resources.networks.router_ports import PORTS
 from oned.resources.vm_sets.vrouters import interfaces
@@ -42,8 +41,7 @@ def connect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> dict[str, str] | No
     if "VROUTER_AR_ID" not in nic:  # FLOATING_ONLY came from NIC_DEFAULT
         raise action_error("FLOATING_ONLY needs FLOATING_IP = YES in the router's NIC")
     mac = definitions.random_mac(draft.call, nic["TARGET"])
-    mark = {interfaces.UNCOUNTED: "YES"} if draft.call.has(Level.SAFEGUARDS) else {}
-    return {"AR_ID": nic["VROUTER_AR_ID"], "MAC": MAC.format(mac), **mark}
+    return {"AR_ID": nic["VROUTER_AR_ID"], "MAC": MAC.format(mac), interfaces.UNCOUNTED: "YES"}
 
 
 def disconnect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:

@@ -10,13 +10,12 @@ from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources.networks import drivers, filtering
 from oned.resources.networks.filtering import FILTERS, GROUPS, GROUPS_MAX, IP_FILTER, MAC_FILTER
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import SLAAC
 from oned.resources.secgroups.enforcement import IP_KEYS
-from oned.resources.secgroups.model import DEFAULT, MEMBERS, SecurityGroup
+from oned.resources.secgroups.model import DEFAULT, SecurityGroup
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.model import Vm
 from oned.template import types
@@ -33,11 +32,8 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     as the user wrote it, without NIC_DEFAULT. Only ``given`` can turn off a filter of the network,
     because anybody may write NIC_DEFAULT.
 
-    Raises ``Failure`` if the caller may not use a group. Until all servers support security groups,
-    the NIC only gets the default group.
+    Raises ``Failure`` if the caller may not use a group.
     """
-    if not call.has(MEMBERS.level):
-        return {**nic, GROUPS: str(DEFAULT)}
     leased = network.find_range(range_id := int(nic["AR_ID"]))
     items = dict(nic)
     for key, text in network.attributes(range_id, FILTERS).items():
@@ -52,7 +48,7 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     with checks.about(GROUPS):
         for oid in sorted(groups):
             call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
-    return items | group_items(call, groups, are_own=groups != offered)
+    return items | group_items(groups, are_own=groups != offered)
 
 
 def existing(call: Call, ids: Iterable[int]) -> set[int]:
@@ -60,15 +56,14 @@ def existing(call: Call, ids: Iterable[int]) -> set[int]:
     return {oid for oid in ids if call.peek(SecurityGroup, oid)}
 
 
-def group_items(call: Call, groups: set[int], *, are_own: bool) -> dict[str, str]:
+def group_items(groups: set[int], *, are_own: bool) -> dict[str, str]:
     """Return the NIC item SECURITY_GROUPS that lists the IDs ``groups``.
 
     ``are_own`` means that they differ from the network's groups. They are then repeated as
-    INHERITED_SECURITY_GROUPS, if all servers support it, because OpenNebula's ``onevm save`` drops
-    SECURITY_GROUPS from a NIC.
+    INHERITED_SECURITY_GROUPS, because OpenNebula's ``onevm save`` drops SECURITY_GROUPS from a NIC.
     """
     items = {GROUPS: filtering.listed(groups)}
-    if are_own and call.has(Level.SAFEGUARDS):
+    if are_own:
         items[INHERITED] = items[GROUPS] or NONE
     return items
 

@@ -8,7 +8,6 @@ from oned.agent.protocol.adoption import AdoptVm, Findings
 from oned.model import activation
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
@@ -92,17 +91,16 @@ class Adopt(Operation):
                 snapshot["HYPERVISOR_ID"] for snapshot in vm.spec.vectors("SNAPSHOT")
             ],
             memory=vm.spec.get("MEMORY"),
-        )
-        if run.call.has(Level.SAFEGUARDS):
-            order["as_defined"] = [
+            as_defined=[
                 disk["TARGET"]
                 for disk in vm.spec.vectors("DISK")
                 if _is_saved(run) or not disk.get("DRIVER")
-            ]
-            if checkpoint := _checkpoint_volume(run):
-                order["checkpoint"] = checkpoint
+            ],
+        )
+        if checkpoint := _checkpoint_volume(run):
+            order["checkpoint"] = checkpoint
         last_host = vm.current_history.hostname
-        if run.is_stored and last_host != home.hostname and run.call.has(Level.MAINTENANCE):
+        if run.is_stored and last_host != home.hostname:
             order["last_host"] = last_host
         return order
 
@@ -168,9 +166,6 @@ def _park(run: Run, reason: str) -> Next:
 
 def _obstacle(run: Run) -> str:
     """Return the first reason why the VM cannot be adopted, or "" if it can."""
-    if _checkpoint_volume(run) and not run.call.has(Level.SAFEGUARDS):
-        title = _system(run).backend.title
-        return f"Its memory is in {title}, which needs a higher zone level. See: onezone level"
     return next((problem for problem, _ in imported.obstacles(run.vm, run.call.view)), "")
 
 
@@ -186,13 +181,8 @@ def _checkpoint_volume(run: Run) -> Location | None:
     """
     if not _is_saved(run):
         return None
-    system = _system(run)
+    system = run.call.view(Datastore, run.vm.current_history.ds_id)
     return system.backend.locate_checkpoint(system, run.vm.oid)
-
-
-def _system(run: Run) -> Datastore:
-    """Return the VM's system datastore."""
-    return run.call.view(Datastore, run.vm.current_history.ds_id)
 
 
 def _disk(run: Run, disk: Mapping[str, str]) -> Disk:

@@ -8,7 +8,6 @@ from oned.agent.protocol import Result, Work
 from oned.agent.protocol.backups import Await, Capture, SourceDisk
 from oned.model.calls.failures import Failure
 from oned.model.common import sealing
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.vms.backups import encryption, firmware_state, images, rows, settings, transfer
@@ -76,10 +75,9 @@ class _Copy(Operation):
             is_live=run.began_in is State.RUNNING,
             freeze=self.freeze,
             description=b64encode(description.encode()).decode(),
+            may_pause=True,
         )
-        if call.has(Level.SHARED_FAULTS):
-            capture["may_pause"] = True
-        firmware_state.include(call, vm, capture)
+        firmware_state.include(vm, capture)
         return capture
 
     def staging(self, run: Run) -> str:
@@ -102,8 +100,7 @@ class BackUp(_Copy):
         A VM with a TPM also makes the zone depend on its ``one_key``, which encrypts that state.
         """
         self._reserve(run, self._backup(run))
-        saves_tpm = firmware.tpm_model(run.vm) and run.call.has(Level.SHARED_FAULTS)
-        if saves_tpm and not sealing.pin_key(run.draft):
+        if firmware.tpm_model(run.vm) and not sealing.pin_key(run.draft):
             run.call.warn("The TPM's state is left out: the leader lacks the zone's one_key.")
         run.split_record(_HISTORY_ACTION)
         return self.capture

@@ -1,6 +1,5 @@
 """``recover --delete`` and ``--delete-db``, which interrupt any operation."""
 
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Role, Run
 from oned.resources.vms.model import Vm
@@ -24,7 +23,6 @@ class Delete(Teardown):
         begins_in=(*UNPLACED, *STORED, *PLACED),
         ends_in=(State.DONE,),
         actions={name: {"is_terminate": True} for name in ("terminate", "terminate-hard")},
-        level=Level.VMS,
         replaces=power.HIDDEN,
         checks_quota=False,
     )
@@ -65,7 +63,6 @@ class Forget(Operation):
         "delete-db",
         begins_in=(*UNPLACED, *STORED, *PLACED),
         ends_in=(State.DONE,),
-        level=Level.VMS,
         replaces=power.HIDDEN,
     )
 

@@ -2,7 +2,6 @@
 
 from oned.agent.protocol import Result, Work
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
@@ -27,9 +26,7 @@ from oned.resources.vms.storage import volumes
 class Deploy(Operation):
     """Create a VM's disks on a host, and boot it."""
 
-    KIND = Kind(
-        "deploy", begins_in=(State.PENDING, State.HOLD), ends_in=(State.RUNNING,), level=Level.VMS
-    )
+    KIND = Kind("deploy", begins_in=(State.PENDING, State.HOLD), ends_in=(State.RUNNING,))
 
     host_id: int = -1
     datastore_id: int = -1

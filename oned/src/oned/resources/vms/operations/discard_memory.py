@@ -1,7 +1,6 @@
 """``poweroff-hard`` and ``undeploy-hard`` of a VM whose guest is saved in a checkpoint, a file."""
 
 from oned.agent.protocol import Result, Work
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.operations import suspend
@@ -43,16 +42,14 @@ class PowerOffSaved(_Discard):
         begins_in=(State.SUSPENDED, *_NOT_RESTORED),
         ends_in=(State.POWEROFF, State.SUSPENDED),
         actions={"poweroff-hard": {}},
-        level=Level.SHARED_FAULTS,
         checks_quota=False,
     )
 
     discard = _Discard.discard.shown_as(State.SHUTDOWN_POWEROFF)
 
     def may_begin(self, run: Run) -> bool:
-        """Return True if the zone's level allows it, and the VM is suspended or not restored."""
-        is_possible = run.state in _NOT_RESTORED or super().may_begin(run)
-        return is_possible and run.call.has(self.KIND.level)
+        """Return True if the VM is suspended or not restored."""
+        return run.state in _NOT_RESTORED or super().may_begin(run)
 
     def begin(self, run: Run) -> Next:
         """End the run time that a failed restore has left open, and continue with ``discard``."""
@@ -78,16 +75,14 @@ class UndeploySaved(_Discard):
         begins_in=(State.STOPPED, State.PENDING, State.HOLD),
         ends_in=(State.UNDEPLOYED,),
         actions={"undeploy-hard": {}},
-        level=Level.SHARED_FAULTS,
         checks_quota=False,
     )
 
     discard = _Discard.discard.shown_as(State.EPILOG_UNDEPLOY)
 
     def may_begin(self, run: Run) -> bool:
-        """Return True if the zone's level allows it, and the VM has saved memory but no host."""
-        is_possible = run.is_stored and stored_files.has_memory(run.vm) and super().may_begin(run)
-        return is_possible and run.call.has(self.KIND.level)
+        """Return True if the VM has saved memory but no host."""
+        return run.is_stored and stored_files.has_memory(run.vm) and super().may_begin(run)
 
     def commit(self, run: Run) -> State:
         """Record the reason in the history, remove SCHED_MESSAGE, and return UNDEPLOYED."""

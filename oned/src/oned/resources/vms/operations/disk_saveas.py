@@ -9,7 +9,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources import images
 from oned.resources.images import Image, creation, uefi_variables
@@ -74,9 +73,9 @@ class SaveDiskAs(DiskChange):
         return self._first_step(run)
 
     def _first_step(self, run: Run) -> Next:
-        """Choose ``capture`` if several things must be of one instant and the zone level allows."""
+        """Choose ``capture`` if several things must be of one instant, or else ``export``."""
         is_several = self.queued or self._boot_disk(run) is not None
-        return self.capture if is_several and run.call.has(Level.SHARED_FAULTS) else self.export
+        return self.capture if is_several else self.export
 
     @property
     def _image_ids(self) -> dict[int, int]:
@@ -179,8 +178,8 @@ class SaveDiskAs(DiskChange):
     def exported(self, run: Run, result: Result) -> Next:
         """Commit, or after an error remember its message and continue with ``settle``.
 
-        An operation that began below zone level 7 copies its disks in turn: while more are queued,
-        make this image ready, and repeat ``export``.
+        A stored operation may be in this step with further disks ``queued``. Then make this image
+        ready, and repeat ``export`` for the next.
         """
         if result["outcome"] == "done" and self.queued:
             _make_ready(run, self.image_id)
@@ -233,11 +232,9 @@ def copied_disks(vm: Vm) -> list[Vector]:
     return [it for it in vm.spec.vectors("DISK") if "IMAGE_ID" in it and not disks.is_cdrom(it)]
 
 
-def caveats(call: Call, vm: Vm) -> list[str]:
+def caveats(vm: Vm) -> list[str]:
     """Return what a user should know before copying a whole VM, as sentences."""
-    notes = pauses.notes_on_copy(call, vm, copied_disks(vm))
-    if firmware.variables_file(vm) and not call.has(Level.SHARED_FAULTS):
-        notes.append("Until the zone's upgrade is complete, UEFI variables are not copied.")
+    notes = pauses.notes_on_copy(vm, copied_disks(vm))
     if firmware.tpm_model(vm):
         notes.append(
             "The copy gets a new TPM. Disks that are sealed to the old one, as with BitLocker,"

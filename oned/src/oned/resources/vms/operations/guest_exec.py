@@ -11,7 +11,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms import lifecycle
 from oned.resources.vms.definition import spec
@@ -138,21 +137,20 @@ class CancelExec(Operation):
 def register(registry: Registry) -> None:
     rights = verbs.needed(Right.MANAGE, Vm.KIND)
     vm = integer("id")
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.exec",
-            _exec,
-            *(vm, string("command", secret=True, most=2 * COMMAND_BYTES)),
-            Parameter("stdin", Type.STRING, "", secret=True, most=4 * STDIN_BYTES),
-            rights=rights,
-            summary="Run a command through the guest agent; stdin is in base64",
-        )
-        registry.write(
-            "one.vm.retryexec", _retry, vm, rights=rights, summary="Run the last command again"
-        )
-        registry.write(
-            "one.vm.cancelexec", _cancel, vm, rights=rights, summary="Kill the running command"
-        )
+    registry.write(
+        "one.vm.exec",
+        _exec,
+        *(vm, string("command", secret=True, most=2 * COMMAND_BYTES)),
+        Parameter("stdin", Type.STRING, "", secret=True, most=4 * STDIN_BYTES),
+        rights=rights,
+        summary="Run a command through the guest agent; stdin is in base64",
+    )
+    registry.write(
+        "one.vm.retryexec", _retry, vm, rights=rights, summary="Run the last command again"
+    )
+    registry.write(
+        "one.vm.cancelexec", _cancel, vm, rights=rights, summary="Kill the running command"
+    )
 
 
 def _exec(call: Call, oid: int, command: str, stdin: str) -> int:

@@ -1,6 +1,5 @@
 """The actions ``hold`` and ``release``, which keep a VM from the scheduler and hand it back."""
 
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run
 
@@ -8,7 +7,7 @@ from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run
 class Hold(Operation):
     """Keep a pending VM from being scheduled."""
 
-    KIND = Kind("hold", (State.PENDING,), (State.HOLD,), {"hold": {}}, Level.VMS)
+    KIND = Kind("hold", (State.PENDING,), (State.HOLD,), {"hold": {}})
 
     def begin(self, _run: Run) -> Next:
         """Return ``COMMIT``: only the VM's state changes."""
@@ -22,7 +21,7 @@ class Hold(Operation):
 class Release(Operation):
     """Let the scheduler place a VM that is on hold."""
 
-    KIND = Kind("release", (State.HOLD,), (State.PENDING,), {"release": {}}, Level.VMS)
+    KIND = Kind("release", (State.HOLD,), (State.PENDING,), {"release": {}})
 
     def begin(self, _run: Run) -> Next:
         """Return ``COMMIT``: only the VM's state changes."""

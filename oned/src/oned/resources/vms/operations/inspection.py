@@ -1,7 +1,6 @@
 """Asks a host again when its report, which may be outdated, disagrees with a VM's state."""
 
 from oned.agent.protocol import Result, Work
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.operations import suspend
@@ -17,7 +16,6 @@ class Inspect(Operation):
         "inspect",
         begins_in=(*power.UP, State.POWEROFF, State.SUSPENDED),
         ends_in=(State.RUNNING, State.POWEROFF),
-        level=Level.VMS,
         replaces=power.HIDDEN,
         is_hidden=True,
         checks_quota=False,

@@ -15,7 +15,7 @@ from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import orders
 from oned.resources.vms.steps.migration.move import Move
-from oned.resources.vms.storage import file_images, moves
+from oned.resources.vms.storage import file_images
 
 _REASON = 2
 """The ACTION of the history record."""
@@ -50,15 +50,13 @@ class LiveMigrate(Move):
             raise action_error(
                 "This datastore's driver cannot move the disks of a running VM", attribute="LIVE"
             )
-        if changes_datastore and host.oid != vm.current_history.hid:
-            call.require(moves.LEVEL, "A live migration to both another host and datastore")
         if "SNAPSHOT" in vm.spec and (changes_datastore or not backend.shares_directories):
             raise _not_live(
                 "A live migration that copies disks would lose the system snapshots inside them",
                 ", or delete them first",
             )
         if host.oid == vm.current_history.hid:  # Only a new QEMU can use new paths for these.
-            way = ", or live to another host" if call.has(moves.LEVEL) else ""
+            way = ", or live to another host"
             if firmware.state_files(vm):
                 raise _not_live(
                     "UEFI variables and TPM state cannot move to another datastore while the guest"
@@ -209,7 +207,7 @@ def _has_moved(result: Result) -> bool:
     return result.get("details", {}).get("moved") is True
 
 
-def _not_live(cause: str, otherwise: str = "") -> Failure:
+def _not_live(cause: str, otherwise: str) -> Failure:
     """Build the error that advises a cold migration. ``otherwise`` appends an alternative."""
     text = f"{cause}. Migrate it without --live{otherwise}"
     reason = f"{cause}. Migrate it with a pause{otherwise}"

@@ -62,8 +62,6 @@ class Migrate(Move):
     def prepare(self, run: Run) -> Work:
         """The target checks that it can take the VM and run its domain, before the guest stops."""
         order = orders.prepare(run, self.migration)
-        if not run.call.has(loading.LEVEL):
-            return order
         if self.mode != SAVE:
             order["candidate"] = Candidate(xml=loading.for_boot(run)["xml"])
         elif run.spans_hosts and run.began_in is not State.POWEROFF:
@@ -131,7 +129,7 @@ class Migrate(Move):
         """Continue with ``copy``, or give up the migration after an error."""
         return self.copy if result["outcome"] == "done" else self.leave(run)
 
-    @step(_COPYING, on=Role.TARGET, seconds=COPY_SECONDS, fails_to=_NOT_COPIED)
+    @step(_COPYING, on=Role.TARGET, seconds=COPY_SECONDS)
     def copy(self, run: Run) -> Work:
         """The target copies the disks and the checkpoint, unless it shares them."""
         self.copy_began = self.copy_began or run.call.now
@@ -141,15 +139,12 @@ class Migrate(Move):
     def copied(self, run: Run, result: Result) -> Next:
         """Continue with ``load`` unless the VM was off. In that case, hand over and ``adopt``.
 
-        After an error, give up. An older zone level never loads, and fails after an error.
+        After an error, give up.
         """
-        is_current = run.call.has(loading.LEVEL)
         if result["outcome"] != "done":
-            if not is_current:
-                return FAIL
             _explain(run, "copy the VM's files")
             return self.leave(run)
-        if is_current and run.began_in is not State.POWEROFF:
+        if run.began_in is not State.POWEROFF:
             return self.load
         self.hand_over(run)
         return self.adopt

@@ -11,7 +11,6 @@ from oned.model.calls.failures import action_error, unauthorized, wrong_paramete
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.networks import bandwidth
 from oned.resources.vms import attributes, lifecycle
@@ -99,15 +98,14 @@ class UpdateNic(Operation):
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.updatenic",
-            _update,
-            *(integer("id"), integer("nic_id"), template("template", secret=True, most=SIZE_MAX)),
-            Parameter("append", Type.INT, default=verbs.REPLACE),
-            rights=verbs.needed(Right.MANAGE, Vm.KIND),
-            summary="Change the bandwidth limits of a NIC",
-        )
+    registry.write(
+        "one.vm.updatenic",
+        _update,
+        *(integer("id"), integer("nic_id"), template("template", secret=True, most=SIZE_MAX)),
+        Parameter("append", Type.INT, default=verbs.REPLACE),
+        rights=verbs.needed(Right.MANAGE, Vm.KIND),
+        summary="Change the bandwidth limits of a NIC",
+    )
 
 
 def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int) -> int:

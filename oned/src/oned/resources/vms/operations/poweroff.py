@@ -1,7 +1,6 @@
 """``poweroff`` and ``poweroff-hard``."""
 
 from oned.agent.protocol import Result, Work
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.steps import power
@@ -17,7 +16,6 @@ class PowerOff(Operation):
         begins_in=power.UP,
         ends_in=(State.POWEROFF, State.RUNNING),
         actions={"poweroff": {}, "poweroff-hard": {"hard": True}},
-        level=Level.VMS,
         replaces=power.HIDDEN,
     )
 

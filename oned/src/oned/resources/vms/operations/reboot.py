@@ -1,7 +1,6 @@
 """``reboot`` and ``reboot-hard``."""
 
 from oned.agent.protocol import Result, Work
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.steps import power
@@ -14,7 +13,6 @@ class Reboot(Operation):
         "reboot",
         begins_in=(State.RUNNING,),
         actions={"reboot": {}, "reboot-hard": {"hard": True}},
-        level=Level.VMS,
         replaces=power.HIDDEN,
         is_hidden=True,
     )

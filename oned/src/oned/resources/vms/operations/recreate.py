@@ -1,6 +1,5 @@
 """``recover --recreate``, which interrupts any operation."""
 
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Role, Run
@@ -22,7 +21,6 @@ class Recreate(Teardown):
         "recreate",
         begins_in=(State.PENDING, State.HOLD, *STORED, *PLACED),
         ends_in=(State.PENDING,),
-        level=Level.VMS,
         replaces=power.HIDDEN,
     )
 

@@ -70,9 +70,7 @@ class _Return(Operation):
         datastore = call.view(Datastore, self.datastore_id)
         if reason := stored_files.host_refusal(vm, host):
             raise action_error(reason)
-        if reason := stored_files.datastore_refusal(vm, datastore):
-            if not call.has(moves.LEVEL):
-                raise action_error(reason)
+        if stored_files.datastore_refusal(vm, datastore):
             _check_move(run, host, datastore)
             moves.reserve_space(run.draft, vm, datastore)
         self.has_checkpoint = stored_files.has_memory(vm)
@@ -98,7 +96,7 @@ class _Return(Operation):
             return FAIL
         return self.arrive(run)
 
-    def arrive(self, run: Run) -> Next:
+    def arrive(self, run: Run, /) -> Next:
         """Drop the stored copy of the files, in the background, and return the step ``adopt``."""
         storage.drop(run, Role.SOURCE)
         return self.adopt
@@ -250,9 +248,9 @@ class DeployStopped(_Return):
     start = _Return.start.shown_as(State.BOOT_STOPPED, fails_to=State.BOOT_STOPPED_FAILURE)
     inspect = _Return.inspect.shown_as(State.BOOT_STOPPED)
 
-    def arrive(self, run: Run) -> Next:
-        """Return the step ``load``. At an older zone level, drop the stored copy and ``adopt``."""
-        return self.load if run.call.has(loading.LEVEL) else super().arrive(run)
+    def arrive(self, _run: Run) -> Next:
+        """Return the step ``load``, and keep the stored copy until that has succeeded."""
+        return self.load
 
     @step(State.PROLOG_RESUME, seconds=COPY_SECONDS)
     def load(self, run: Run) -> Work:

@@ -11,7 +11,6 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.hosts import Host
 from oned.resources.vms import attributes, domain, lifecycle
@@ -151,18 +150,17 @@ def _work(run: Run, old: Size, new: Size) -> guests.Resize:
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.resize",
-            _resize,
-            *(
-                integer("id"),
-                template("template"),
-                Parameter("enforce", Type.BOOLEAN, default=True),
-            ),
-            rights=verbs.needed(Right.MANAGE, Vm.KIND),
-            summary="Change the CPU, VCPU and MEMORY of a virtual machine",
-        )
+    registry.write(
+        "one.vm.resize",
+        _resize,
+        *(
+            integer("id"),
+            template("template"),
+            Parameter("enforce", Type.BOOLEAN, default=True),
+        ),
+        rights=verbs.needed(Right.MANAGE, Vm.KIND),
+        summary="Change the CPU, VCPU and MEMORY of a virtual machine",
+    )
 
 
 def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int:

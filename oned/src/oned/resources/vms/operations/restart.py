@@ -3,7 +3,6 @@
 import re
 
 from oned.agent.protocol import Result, Work
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import (
     COMMIT,
@@ -66,8 +65,7 @@ class Restart(Operation):
         """
         if power.has_booted(run, result):
             return COMMIT
-        is_locked = run.call.has(Level.SAFEGUARDS) and _LOCKED.search(run.problem)
-        pauses = LOCKED_PAUSES_SECONDS if is_locked else PAUSES_SECONDS
+        pauses = LOCKED_PAUSES_SECONDS if _LOCKED.search(run.problem) else PAUSES_SECONDS
         if run.verdict is not None or self.failures >= len(pauses):
             run.stamp("retime")
             return FAIL

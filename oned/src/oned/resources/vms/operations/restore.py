@@ -8,7 +8,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.pools import xml
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.images import Image, backups
@@ -146,19 +145,18 @@ class RestoreBackup(Operation):
             chain=backups.chain(image, self.increment_id),
         )
         if self.with_firmware:
-            firmware_state.include(call, run.vm, order)
+            firmware_state.include(run.vm, order)
         return order
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.restore",
-            _restore,
-            *map(integer, ("id", "image_id", "increment_id", "disk_id")),
-            rights=("ADMIN VM",),
-            summary="Restore a VM that is off; also needs USE IMAGE. -1 is the last, or all disks",
-        )
+    registry.write(
+        "one.vm.restore",
+        _restore,
+        *map(integer, ("id", "image_id", "increment_id", "disk_id")),
+        rights=("ADMIN VM",),
+        summary="Restore a VM that is off; also needs USE IMAGE. -1 is the last, or all disks",
+    )
 
 
 def _restore(call: Call, oid: int, image_id: int, increment_id: int, disk_id: int) -> int:

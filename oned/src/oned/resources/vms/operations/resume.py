@@ -1,7 +1,6 @@
 """``resume``, for a VM that is powered off, unknown or halted."""
 
 from oned.agent.protocol import Result, Work
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
 from oned.resources.vms import software
@@ -20,7 +19,6 @@ class Resume(Operation):
         begins_in=(State.POWEROFF, State.UNKNOWN),
         ends_in=(State.RUNNING,),
         actions={"resume": {}},
-        level=Level.VMS,
         replaces=power.HIDDEN,
     )
 
@@ -68,7 +66,6 @@ class Wake(Operation):
         "wake",
         begins_in=(State.RUNNING,),
         actions={"resume": {}},
-        level=Level.VMS,
         replaces=power.HIDDEN,
         is_hidden=True,
     )

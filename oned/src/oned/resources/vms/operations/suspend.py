@@ -3,7 +3,6 @@
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.guests import Checkpoint, CheckpointVerb
 from oned.model.calls.call import Call
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.lifecycle import (
@@ -30,7 +29,7 @@ def checkpoint(call: Call, vm: Vm, verb: CheckpointVerb) -> Checkpoint:
 
 def advise_discarding(run: Run, action: str = "poweroff") -> None:
     """Append the command that discards a checkpoint to the error of a failed restore, if any."""
-    if run.problem and run.call.has(Level.SHARED_FAULTS):
+    if run.problem:
         run.problem += (
             ". If no host can restore the saved memory, discard it with"
             f" 'onevm {action} --hard {run.vm.oid}'"

@@ -7,7 +7,6 @@ from oned.agent.protocol.system_snapshots import SystemSnapshot, Verb
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.registry import Registry, integer, string
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.vms.definition import reused_ids
@@ -116,7 +115,7 @@ class CreateSnapshot(_SnapshotChange):
             "TIME": str(run.call.now),
             "SYSTEM_DISK_SIZE": str(size_mb),
         }
-        if run.call.has(Level.MAINTENANCE) and (seen := booted.processor(run.call, vm).format()):
+        if seen := booted.processor(run.call, vm).format():
             snapshot[hardware.BOOTED_HOST_CPU] = seen
         vm.spec.add("SNAPSHOT", Vector(snapshot))
         self.mark(run, "CREATE")
@@ -181,7 +180,7 @@ class RevertSnapshot(_SnapshotChange):
         if cpu := result.get("details", {}).get("cpu"):
             booted.record_cpu(run.call, run.vm, cpus.Cpu.parse(str(cpu)))
         if result["outcome"] == "done" and any(seen := self._processor(run)):
-            booted.record_processor(run.call, run.vm, seen)
+            booted.record_processor(run.vm, seen)
         return COMMIT if result["outcome"] == "done" else self.settle
 
     def _processor(self, run: Run) -> Processor:

@@ -4,7 +4,6 @@ The *teardown* is the steps that destroy the VM's domain and delete its disks on
 """
 
 from oned.agent.protocol import Result, Work
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -36,7 +35,6 @@ class Terminate(Teardown):
         begins_in=(*UNPLACED, *STORED, *power.UP, State.POWEROFF, State.SUSPENDED, *_FAILED),
         ends_in=(State.DONE, State.RUNNING),
         actions={"terminate": {}, "terminate-hard": {"hard": True}},
-        level=Level.VMS,
         replaces=power.HIDDEN,
         checks_quota=False,
     )

@@ -86,7 +86,7 @@ class _Leave(Operation):
     @step(None, seconds=COPY_SECONDS)
     def store(self, run: Run) -> Work:
         """Copy the VM's directory to the storage host, unless all hosts share it."""
-        return expectations.added_for_move(run.call, run.vm, storage.transfer(run, "store"))
+        return expectations.added_for_move(run.vm, storage.transfer(run, "store"))
 
     @store.result
     def stored(self, run: Run, result: Result) -> Next:

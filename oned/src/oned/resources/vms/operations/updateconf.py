@@ -9,7 +9,6 @@ from oned.model.calls.failures import internal_error, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import verbs
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms import lifecycle
 from oned.resources.vms.definition import configuration
@@ -54,15 +53,14 @@ class UpdateContext(Operation):
 
 
 def register(registry: Registry) -> None:
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.updateconf",
-            _update,
-            *(integer("id"), template("template", secret=True, most=2 * SIZE_MAX)),
-            Parameter("append", Type.INT, default=verbs.REPLACE),
-            rights=verbs.needed(Right.MANAGE, Vm.KIND),
-            summary=f"Change {', '.join(configuration.NAMES)}, TPM of a virtual machine",
-        )
+    registry.write(
+        "one.vm.updateconf",
+        _update,
+        *(integer("id"), template("template", secret=True, most=2 * SIZE_MAX)),
+        Parameter("append", Type.INT, default=verbs.REPLACE),
+        rights=verbs.needed(Right.MANAGE, Vm.KIND),
+        summary=f"Change {', '.join(configuration.NAMES)}, TPM of a virtual machine",
+    )
 
 
 def _update(call: Call, oid: int, given: TemplateArgument, how: int) -> int:

@@ -145,8 +145,7 @@ def _activity(run: Run, *, is_home: bool) -> str:
 
 def in_progress(call: Call) -> list[Maintenance]:
     """Return the maintenances that still have VMs to move."""
-    rows = MAINTENANCES.find(call.reader) if call.has(MAINTENANCES.level) else []
-    return [row for row in rows if row.stage != Stage.EMPTIED]
+    return [row for row in MAINTENANCES.find(call.reader) if row.stage != Stage.EMPTIED]
 
 
 def is_due(call: Call, row: Maintenance, oid: int) -> bool:

@@ -33,9 +33,9 @@ def _keep_group(draft: Draft, vm: Vm) -> None:
     """After an owner's update of a VM, limit its scheduling to the group of the caller's login
     token.
 
-    This applies only if the token is limited to one group, the update changes a SCHED_* requirement
-    or rank, and the zone's feature level supports it. So such a token cannot steer the VM to the
-    hosts of its owner's other groups. For an administrator, the VM's limit is cleared instead.
+    This applies only if the token is limited to one group, and the update changes a SCHED_*
+    requirement or rank. So such a token cannot steer the VM to the hosts of its owner's other
+    groups. For an administrator, the VM's limit is cleared instead.
     """
     if draft.call.caller.restricted:
         old = draft.call.view(Vm, vm.oid).template

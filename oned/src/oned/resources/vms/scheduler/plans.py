@@ -48,14 +48,13 @@ _NOT_READY = {
 
 def register(registry: Registry) -> None:
     """Register ``one.cluster.optimize``, ``planexecute`` and ``plandelete``."""
-    with registry.since(PLANS.level):
-        for verb, handler, summary in (
-            ("optimize", _optimize, "Request a plan that balances or packs a cluster's VMs"),
-            ("planexecute", _execute, "Start the live migrations of a cluster's plan"),
-            ("plandelete", _delete, "Delete a cluster's plan; open migrations continue"),
-        ):
-            name = f"one.cluster.{verb}"
-            registry.write(name, handler, integer("id"), rights=("ADMIN CLUSTER",), summary=summary)
+    for verb, handler, summary in (
+        ("optimize", _optimize, "Request a plan that balances or packs a cluster's VMs"),
+        ("planexecute", _execute, "Start the live migrations of a cluster's plan"),
+        ("plandelete", _delete, "Delete a cluster's plan; open migrations continue"),
+    ):
+        name = f"one.cluster.{verb}"
+        registry.write(name, handler, integer("id"), rights=("ADMIN CLUSTER",), summary=summary)
 
 
 def _state(call: Call, oid: int) -> int | None:
@@ -98,8 +97,7 @@ def _delete(call: Call, oid: int) -> int:
 
 def automated(call: Call) -> list[int]:
     """List the clusters that are optimized periodically."""
-    ids = stored_ids(call, Cluster.KIND) if call.has(PLANS.level) else []
-    clusters = Cluster.load_all(call.reader, ids)
+    clusters = Cluster.load_all(call.reader, stored_ids(call, Cluster.KIND))
     return [it.oid for it in clusters if cluster_plans.settings(it.template).automation != "manual"]
 
 

@@ -52,7 +52,7 @@ def score(
                 yield
     except expressions.ExpressionError as error:
         raise action_error(f"Error in {name}: {error}") from None
-    except BadValue as error:  # level 3 does not check ranks in updates
+    except BadValue as error:  # an update stores a malformed rank with a warning
         raise action_error(f"{name.replace('REQUIREMENTS', 'RANK')} must be {error}") from None
     except TooExpensive:
         raise action_error(

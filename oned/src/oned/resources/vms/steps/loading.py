@@ -6,12 +6,9 @@ loading fails, the VM can stay where it was.
 
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.guests import Checkpoint
-from oned.model.tables.levels import Level
 from oned.resources.vms.capacity.dedicated import booking
 from oned.resources.vms.lifecycle import Role, Run, work
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
-
-LEVEL = Level.SHARED_FAULTS
 
 PORT_CHANGES_MAX = 3
 """How often loading is repeated with another console port, if a program occupies the last one."""

@@ -124,7 +124,7 @@ def is_same_directory(run: Run, role: Role) -> bool:
 
 def delete_copy(run: Run, role: Role) -> Work:
     """Build the work that deletes the copy of the VM's files that a move has left at ``role``."""
-    return expectations.added_for_move(run.call, run.vm, run.control("delete", role))
+    return expectations.added_for_move(run.vm, run.control("delete", role))
 
 
 def transfer(run: Run, action: Literal["store", "fetch"], migration: str = "") -> Transfer:

@@ -1,7 +1,6 @@
 """Takes a VM off its hosts. No volume is deleted before every host has stopped the VM's domain."""
 
 from oned.agent.protocol import Result, Work
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.vms.backups import rows as backups
@@ -34,7 +33,7 @@ class Teardown(Operation):
         """Start the teardown at the VM's oldest placement, and return its first step."""
         self.role = _roles(run)[0]
         self.is_home_fenced = False
-        return self.release if run.call.has(Level.OPERATIONS) else self.delete
+        return self.release
 
     @step(None, on=lambda self: self.role)
     def release(self, run: Run) -> Work:
@@ -61,9 +60,7 @@ class Teardown(Operation):
     @step(None, on=lambda self: self.role)
     def delete(self, run: Run) -> Work:
         """Delete the volumes of each placement, the newest first."""
-        # Level 3 has only one order for both steps.
-        work = run.control("delete" if run.call.has(Level.OPERATIONS) else "cleanup", self.role)
-        work = records.purging(run.call, run.vm, work)
+        work = records.purging(run.call, run.vm, run.control("delete", self.role))
         if "volumes" not in work["machine"]:
             return work
         return {**work, "with_volumes": True, **({"evicts": True} if self.evicts else {})}
@@ -101,8 +98,8 @@ class Teardown(Operation):
             return None
         (other,) = set(_roles(run)) - {Role.HOME}
         if other in fenced:
-            self.evicts = run.call.has(Level.FITNESS)
-            if self.role is Role.TARGET and run.call.has(loading.LEVEL):
+            self.evicts = True
+            if self.role is Role.TARGET:
                 loading.renew_home(run)  # The target may have taken over shared storage.
             return self._retire(run, other, run.control("release", other))
         if not is_portable:

@@ -9,7 +9,6 @@ from string import ascii_lowercase
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.datastores import backends
 from oned.resources.images import Image
@@ -60,7 +59,7 @@ def resolve(
     if context is not None:
         context["DISK_ID"] = str(len(disks))
         cdroms.append(context)
-        if draft.call.has(Level.SHARED_FAULTS) and _suits_scsi(vm, context, [*system, *others]):
+        if _suits_scsi(vm, context, [*system, *others]):
             hardware.set_item(vm, "OS", hardware.SCSI_CONTEXT, "YES")
     _assign_targets(vm, [*system, *cdroms, *others])
     for disk in cdroms:
@@ -144,7 +143,7 @@ def _check_read_only(
     """Raise ``Failure`` for a read-only disk on IDE or SATA, which do not support that.
 
     The exception is an hdX disk whose READONLY, in the user's DISK (``written``) or in its image,
-    is another word for YES. Older releases ignored that, so ``disk`` is made writable instead.
+    is another word for YES. Stored templates have such disks, so ``disk`` is made writable instead.
     Warnings about that, and about the image's attributes, go into ``origin``.
     """
     image = draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else Template()
@@ -171,7 +170,7 @@ def is_cdrom(disk: Mapping[str, str]) -> bool:
 def is_read_only(disk: Mapping[str, str]) -> bool:
     """Return True if the disk's READONLY is YES, ignoring case.
 
-    An old release may have stored another word for YES. Such a disk counts as writable.
+    A stored disk with another word for YES counts as writable, as its guest has always seen it.
     """
     return disk.get("READONLY", "").upper() == "YES"
 

@@ -13,7 +13,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
 from oned.model.calls.failures import internal_error
 from oned.model.tables import attributes
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.images import Image
@@ -38,14 +37,12 @@ def record(draft: Draft, image_ids: Iterable[int], guests: Iterable[Guest]) -> N
     """Store that these guests may still write to these images, and warn if any was running.
 
     Guests on dummy or deleted hosts are ignored, and an image keeps only its last ``GUESTS_MAX``.
-    Until all servers of the zone support these rows, only the warning is given.
     """
     real_guests = [guest for guest in guests if _real_host(draft.call, guest)]
     for oid in image_ids if real_guests else ():
         if any(guest.running_at is not None for guest in real_guests):
             draft.call.warn(f"The guest was not stopped, and may still write to image {oid}")
-        if draft.call.has(Level.FITNESS):
-            _store(draft, oid, [*_load(draft, oid), *real_guests][-GUESTS_MAX:])
+        _store(draft, oid, [*_load(draft, oid), *real_guests][-GUESTS_MAX:])
 
 
 def check(draft: Draft, image_id: int) -> None:

@@ -40,6 +40,6 @@ def claim(draft: Draft, vm: Vm) -> list[str]:
 
 def held_by(call: Call, vm: Vm) -> SavedTpm | None:
     """Return the restored TPM that the VM was created with, or None."""
-    if not (firmware.tpm_model(vm) and call.has(TPMS.level)):
+    if not firmware.tpm_model(vm):
         return None
     return next(iter(TPMS.find(call.reader, holder=vm.oid)), None)

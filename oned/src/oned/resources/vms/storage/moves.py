@@ -8,15 +8,11 @@ datastore, which every host of the VM mounts. So LN_TARGET, quotas and snapshots
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.datastores.backends import BY_TM_MAD, Backend
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files, volumes
 from oned.template import Vector
-
-LEVEL = Level.MAINTENANCE
-"""From this level on, a local system datastore may have thin clones and links."""
 
 _MODE = "TM_MAD_SYSTEM"
 
@@ -48,8 +44,6 @@ def check(call: Call, vm: Vm, datastore: Datastore) -> None:
         if not old.can_migrate:
             text = "Cannot migrate to a system datastore with a different driver"
             raise _by_backup(vm, text, "from", old)
-        if old != new:
-            call.require(LEVEL, "A move between local and shared storage")
     if reason := volumes.incompatibility(vm.spec.vectors("DISK"), datastore):
         raise action_error(reason, attribute="DATASTORE_ID")
 
@@ -72,7 +66,7 @@ def shortage(call: Call, vm: Vm, datastore: Datastore) -> str:
     Unlike the scheduler, it may move a stopped or undeployed VM, which then needs the space.
     """
     reason = volumes.refusal(vm, datastore)
-    if reason and stored_files.is_stored(vm) and call.has(LEVEL):
+    if reason and stored_files.is_stored(vm):
         disks = vm.spec.vectors("DISK")
         return refusal(call, vm, datastore) or volumes.lack_of_space(disks, datastore)
     return reason

@@ -8,7 +8,6 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.pools import objects
 from oned.model.pools.names import NAME_LENGTH_MAX
-from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image, creation
 from oned.resources.vms.attributes.storage import NEW_IMAGE_DS
@@ -32,7 +31,6 @@ def free_name(call: Call, owner: str, disk_id: str) -> str:
 
 def create_empty(draft: Draft, vm: Vm, disk: Mapping[str, str]) -> dict[str, str]:
     """Create the image that a DISK with NEW_IMAGE_DS asks for, and return a DISK that names it."""
-    draft.call.require(Level.FITNESS, NEW_IMAGE_DS)
     if "IMAGE_ID" in disk or "IMAGE" in disk:
         raise internal_error(f"Set either {NEW_IMAGE_DS} or an image", attribute=NEW_IMAGE_DS)
     with checks.about(NEW_IMAGE_DS):

@@ -9,7 +9,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import Code, action_error, not_supported, transient
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources import images
 from oned.resources.datastores import Datastore, backends
@@ -64,7 +63,7 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
     if reason := incompatibility([disk], datastore):
         raise action_error(reason)
     describe(draft.call, vm, disk, datastore)
-    if "IMAGE_ID" not in disk and draft.call.has(Level.SAFEGUARDS):
+    if "IMAGE_ID" not in disk:
         disk.update(datastore.disk_defaults | checks.given(disk))
         disk.pop("TM_MAD", None)  # that of a recreated VM's former datastore
     size_mb = system_mb([disk])
@@ -93,9 +92,9 @@ def _name_datastore(draft: Draft, vm: Vm) -> None:
     """Write the name, ID, TM_MAD and clusters of its system datastore into each volatile DISK.
 
     This runs whenever a VM is stored, so it follows the disks that a migration moves. Does nothing
-    for a VM that was never deployed, or until all servers support these items.
+    for a VM that was never deployed.
     """
-    if vm.record is None or not draft.call.has(Level.SAFEGUARDS):
+    if vm.record is None:
         return
     disks = vm.spec.vectors("DISK")
     named = [
@@ -277,7 +276,7 @@ def reference(call: Call, disk: Mapping[str, str]) -> Disk:
         size_mb=int(disk["SIZE"]),
         filesystem="" if image else filesystem,
     )
-    if is_thick(disk) and call.has(Level.SAFEGUARDS):
+    if is_thick(disk):
         volume["is_thick"] = True
     if not is_in_directory(disk):
         # With the datastore's present settings. Those that a DISK shows may be old, or a user's.

@@ -43,7 +43,7 @@ def is_pinned(vm: Vm) -> bool:
 def settings(vm: Vm) -> dict[str, str]:
     """Return the items of the VM's TOPOLOGY that are in effect.
 
-    Returns {} for a VM that release 0.2 created, because that release ignored them.
+    Returns {} for a legacy VM, whose guest has never had them.
     """
     return {} if hardware.is_legacy(vm) else hardware.effective(vm, "TOPOLOGY")
 

@@ -11,7 +11,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.common import checks, sealing
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources import images
 from oned.resources.datastores import Datastore
@@ -75,8 +74,7 @@ def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
     drives = [work.drive(call, present) for present in vm.spec.vectors("DISK")]
     hardware.set_item(vm, "OS", hardware.BOOT_DISKS, " ".join(domain.boot_disks(vm, drives)))
     reused_ids.forget_disk(draft, vm, int(disk["DISK_ID"]), is_new=True)
-    if call.has(Level.SAFEGUARDS):
-        disk[disks.ATTACHED] = str(vm.current_history.seq)
+    disk[disks.ATTACHED] = str(vm.current_history.seq)
     _add(draft, vm, "DISK", disk, given)
     return int(disk["DISK_ID"])
 

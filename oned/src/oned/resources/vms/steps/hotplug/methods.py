@@ -11,7 +11,6 @@ from oned.model.calls.failures import Code, Failure, action_error
 from oned.model.calls.registry import Parameter, Registry, integer
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import verbs
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms import attributes, lifecycle
 from oned.resources.vms.definition.allocation import RESOURCE
@@ -26,8 +25,7 @@ def declare(
 ) -> None:
     """Register a writing API method that takes a VM's ID and ``device``, and needs MANAGE."""
     rights = verbs.needed(Right.MANAGE, Vm.KIND)
-    with registry.since(Level.OPERATIONS):
-        registry.write(name, handler, integer("id"), device, rights=rights, summary=summary)
+    registry.write(name, handler, integer("id"), device, rights=rights, summary=summary)
 
 
 def load(call: Call, oid: int, name: Name) -> Vm:

@@ -6,7 +6,6 @@ from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Parameter, Registry, integer
 from oned.model.common import verbs
-from oned.model.tables.levels import Level
 from oned.resources.vms import lifecycle
 from oned.resources.vms.lifecycle import Operation
 from oned.resources.vms.model import Vm
@@ -18,10 +17,7 @@ def declare(
 ) -> None:
     """Register the API method ``one.vm.<verb>``, which takes a VM's ID and ``rest``."""
     rights = verbs.needed(Right.MANAGE, Vm.KIND)
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            f"one.vm.{verb}", handler, integer("id"), *rest, rights=rights, summary=summary
-        )
+    registry.write(f"one.vm.{verb}", handler, integer("id"), *rest, rights=rights, summary=summary)
 
 
 def start(call: Call, oid: int, right: str, operation: Operation, refusal: str) -> int:
