@@ -274,18 +274,24 @@ async def test_a_full_queue_cannot_take_a_users_first_attempt(door):
     assert rounded == seated + [(None, 0)] * (NAMES_FREE - SEATS // 2)
 
 
-async def test_invented_names_do_not_erase_the_failures_of_a_user(door, monkeypatch):
-    monkeypatch.setattr(guesses, "REMEMBERED_MAX", 3)
-    for number, name in enumerate(["oneadmin"] * FREE + list("abcde")):
-        assert await door(f"{name}:old{number}") == (False, 0)
-    assert await door.guess() == (False, 0.5)
-
-
-async def test_memory_and_waiting_calls_are_bounded(door, monkeypatch):
+@pytest.fixture
+def small_tables(monkeypatch):
+    """Lower the limits. It must precede ``door``."""
     for module in (guesses, login_queue):
         monkeypatch.setattr(module, "REMEMBERED_MAX", 8)
     monkeypatch.setattr(login_queue, "ADDRESSES_MAX", 3)
     monkeypatch.setattr(login_queue, "PLACES_MAX", 8)
+
+
+@pytest.mark.usefixtures("small_tables")
+async def test_invented_names_do_not_erase_the_failures_of_a_user(door):
+    for number, name in enumerate(["oneadmin"] * FREE + list("abcdefghij")):
+        assert await door(f"{name}:old{number}") == (False, 0)
+    assert await door.guess() == (False, 0.5)
+
+
+@pytest.mark.usefixtures("small_tables")
+async def test_memory_and_waiting_calls_are_bounded(door):
     flood = asyncio.gather(*(door.guess(str(number % 5)) for number in range(200)))
     await asyncio.sleep(0.1)
     queue = door.services.login_queue

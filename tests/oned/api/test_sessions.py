@@ -84,8 +84,9 @@ def test_a_session_is_remembered_for_its_time_only(authenticator, database, cloc
     assert log_in(authenticator, database) is None
 
 
-def test_what_is_remembered_is_bounded_and_holds_no_secret(authenticator, database, monkeypatch):
+def test_what_is_remembered_is_bounded_and_holds_no_secret(database, monkeypatch, request):
     monkeypatch.setattr(auth, "SESSIONS_MAX", 3)
+    authenticator = request.getfixturevalue("authenticator")
     user = users.by_name(database, "oneadmin")
     for number in range(8):
         user.add_token(users.LoginToken(f"token{number}", -1, -1), 0)

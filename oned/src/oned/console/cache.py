@@ -9,6 +9,8 @@ from collections.abc import Callable, Hashable
 from contextlib import ExitStack
 from typing import Any
 
+from cachetools import FIFOCache
+
 from oned.console.changed_objects import Journal
 
 IDLE_SECONDS = 600
@@ -29,7 +31,7 @@ class Cache:
         self.journal = journal
         self._columns: dict[str, dict[Column, dict[int, Any]]] = defaultdict(dict)
         self._seen: dict[str, tuple[Hashable, int]] = {}
-        self._results: dict[Hashable, Any] = {}
+        self._results: FIFOCache[Hashable, Any] = FIFOCache(RESULTS_MAX)
         self._following = ExitStack()
         self._timer: asyncio.TimerHandle | None = None
 
@@ -63,8 +65,6 @@ class Cache:
         """Cache a result, evict the oldest beyond ``RESULTS_MAX``, and restart the idle timer."""
         self._restart_idle_timer()
         self._results[key] = result
-        if len(self._results) > RESULTS_MAX:
-            del self._results[next(iter(self._results))]
 
     def clear(self) -> None:
         """Drop all entries, cancel the idle timer, and stop following the journal."""

@@ -7,13 +7,14 @@ provider sends the browser back to the console's page, whose script posts the an
 
 import hmac
 import re
-from collections import Counter, OrderedDict
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Annotated
 
 import structlog
 from aiohttp import web
+from cachetools import FIFOCache
 from msgspec import Meta, Struct
 
 from oned.api.channels.http_access import Refusal
@@ -74,7 +75,7 @@ class SignOn:
         self._zone = zone
         self._provider = Provider(settings, api.services.sources)
         self._waiting: Counter[str] = Counter()
-        self._answered: OrderedDict[str, None] = OrderedDict()
+        self._answered: FIFOCache[str, None] = FIFOCache(ANSWERED_MAX)
         self._logged_at: dict[str, float] = {}
         self._refusal_rates = Rates()
 
@@ -215,8 +216,6 @@ class SignOn:
         if attempt in self._answered:
             raise provider_users.refusal(provider_users.USED)
         self._answered[attempt] = None
-        if len(self._answered) > ANSWERED_MAX:
-            self._answered.popitem(last=False)
 
     @contextmanager
     def _waiting_login(self, address: str) -> Iterator[None]:

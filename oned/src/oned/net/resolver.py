@@ -90,6 +90,7 @@ class Resolver:
         self._free_threads = threads
         self._ask = ask
         self._lock = threading.Lock()
+        # Not ``cachetools``, whose caches cannot be read without the lock.
         self._names: dict[str, _Name] = {}
         self._queue: deque[tuple[str, _Name]] = deque()
         self._file: Path | None = None

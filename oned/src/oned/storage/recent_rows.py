@@ -26,6 +26,8 @@ _UNLIMITED = ((), (-1,))
 class _CachedTable:
     """The cached rows of one table.
 
+    They are in a plain dict: ``cachetools`` would take a VM's start beyond its budget of cost.
+
     Attributes:
         rows: by the value of the first key column. An empty tuple means that there is no such row.
         types: the Python type of each column. SQLite may convert a value of another type, so the

@@ -13,6 +13,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
 
+from cachetools import FIFOCache
+
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
 PIECE_LINES = 2000
@@ -72,7 +74,7 @@ class Endings:
     def __init__(self) -> None:
         self._last: Series = {}
         self._ended: dict[Gauges, dict[str, tuple[float, Values]]] = {}
-        self._told: dict[object, float] = {}
+        self._told: FIFOCache[object, float] = FIFOCache(SCRAPERS_MAX)
 
     def follow(self, current: Series, now: float) -> None:
         """Record as ended the series that the previous call had, and ``current`` lacks.
@@ -103,7 +105,4 @@ class Endings:
 
     def told(self, scraper: object, time: float) -> None:
         """Record ``time`` as the scraper's last scrape. Only ``SCRAPERS_MAX`` scrapers are kept."""
-        self._told.pop(scraper, None)
         self._told[scraper] = time
-        if len(self._told) > SCRAPERS_MAX:
-            del self._told[next(iter(self._told))]

@@ -43,8 +43,6 @@ RETRY_SECONDS_MAX = 60
 """The wait before a change is repeated doubles from a second up to this."""
 _RETRY = Backoff(1, RETRY_SECONDS_MAX)
 
-_VERIFIED_MAX = 65_536
-"""Results of password checks that are kept for one zone. The oldest is dropped first."""
 _HASHING = ThreadPoolExecutor(1, thread_name_prefix="hashing")
 """One thread for all zones, because each check takes 19 MiB."""
 
@@ -53,12 +51,9 @@ log = structlog.get_logger()
 
 async def _verify(cloud: Cloud, wanted: UnverifiedHash) -> None:
     """Check a password outside the event loop, and add the result to ``cloud.verified_hashes``."""
-    results = cloud.verified_hashes
-    results[wanted.key] = await asyncio.wrap_future(
+    cloud.verified_hashes[wanted.key] = await asyncio.wrap_future(
         _HASHING.submit(verify, wanted.stored, wanted.digest)
     )
-    if len(results) > _VERIFIED_MAX:
-        del results[next(iter(results))]
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 
 import structlog
+from cachetools import FIFOCache
 from pydantic import ValidationError
 from structlog.contextvars import bound_contextvars
 
@@ -64,6 +65,9 @@ SECRETS_PER_PASS = 32
 
 _BUSY_SPEEDUP = 5
 
+_VERIFIED_MAX = 65_536
+"""Results of password checks that are kept for one zone."""
+
 log = structlog.get_logger()
 
 
@@ -88,7 +92,9 @@ class FixtureMemory:
     attempts: dict[str, Attempt] = field(default_factory=dict)
     served: dict[str, datetime] = field(default_factory=dict)
     secrets: dict[str, SecretData | None] = field(default_factory=dict, repr=False)
-    verified_hashes: dict[str, bool] = field(default_factory=dict, kw_only=True)
+    verified_hashes: FIFOCache[str, bool] = field(
+        default_factory=lambda: FIFOCache(_VERIFIED_MAX), kw_only=True
+    )
     silent_since: datetime | None = None
     passes: int = 0
     restore: str = ""

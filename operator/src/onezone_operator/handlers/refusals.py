@@ -6,6 +6,8 @@ A step's key is a string that identifies it across retries.
 from dataclasses import dataclass, field
 from datetime import datetime
 
+from cachetools import FIFOCache
+
 from onezone_operator.backoff import Backoff
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
@@ -31,7 +33,7 @@ class _Failure:
 class Refusals:
     """Failed steps by ``reconcile.refusals.step_key``."""
 
-    _failures: dict[str, _Failure] = field(default_factory=dict)
+    _failures: FIFOCache[str, _Failure] = field(default_factory=lambda: FIFOCache(REMEMBERED_MAX))
     _inputs: object = field(default=None, compare=False)
 
     @property
@@ -63,8 +65,6 @@ class Refusals:
         attempts = before.attempts + 1
         counts = is_answered or before.refused is not None or attempts >= UNANSWERED_MAX
         self._failures[key] = _Failure(refused if counts else None, attempts, now)
-        if len(self._failures) > REMEMBERED_MAX:
-            self.forget(next(iter(self._failures)))
         return counts
 
     def due(self, now: datetime) -> set[str]:

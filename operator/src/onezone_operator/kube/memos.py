@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 import structlog
+from cachetools import FIFOCache
 
 from onezone_operator import naming
 from onezone_operator.backoff import Backoff
@@ -48,7 +49,9 @@ async def write_memo(
 class MemoFailures:
     """By UID, how often a resource's memo could not be written, and when to try again."""
 
-    _retries: dict[str, tuple[int, datetime]] = field(default_factory=dict)
+    _retries: FIFOCache[str, tuple[int, datetime]] = field(
+        default_factory=lambda: FIFOCache(FAILURES_MAX)
+    )
 
     def is_due(self, metadata: Metadata, now: datetime) -> bool:
         """Return True if the resource's memo may be written now.
@@ -74,10 +77,8 @@ class MemoFailures:
 
         Also logs ``error``, and tries to create a Warning Event on the resource ``about``.
         """
-        count = self._retries.pop(metadata.uid, (0, now))[0] + 1
+        count = self._retries.get(metadata.uid, (0, now))[0] + 1
         self._retries[metadata.uid] = count, now + timedelta(seconds=_RETRY.seconds(count))
-        if len(self._retries) > FAILURES_MAX:
-            del self._retries[next(iter(self._retries))]
         log.warning("memo was not written", name=metadata.name, error=str(error))
         message = (
             f"A restore of the namespace could repeat what {metadata.name} has done, because its"

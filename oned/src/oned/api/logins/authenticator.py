@@ -17,10 +17,11 @@ validated again.
 
 import hashlib
 import math
-from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
+
+from cachetools import FIFOCache, LRUCache
 
 from oned.api.logins.credentials import (
     SERVER_CIPHER,
@@ -34,7 +35,7 @@ from oned.api.logins.credentials import (
     looks_generated,
 )
 from oned.api.logins.guesses import network_of
-from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account_name
+from oned.api.logins.ldap.cache import GRACE_SECONDS, VERDICTS_MAX, Verdict, account_name
 from oned.api.logins.login_queue import Attempt
 from oned.api.logins.password_checks import Origin, PasswordChecks
 from oned.api.logins.tickets import PREFIX, Tickets
@@ -124,14 +125,14 @@ class Authenticator:
         self._lacks_key = lacks_key
         self._tickets = tickets
         self._creates_users = creates_users
-        self._verdicts = Verdicts()
+        self._verdicts: FIFOCache[bytes, Verdict] = FIFOCache(VERDICTS_MAX)
         self._default_umask = default_umask
         self._expiration = expiration
         self._wall = sources.expiry_time
         self._latest = 0.0
         self._offsets = sources.offsets
         self._keyed_hash = hashlib.blake2b(digest_size=32, key=bytes.fromhex(sources.token(32)))
-        self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
+        self._sessions: LRUCache[bytes, _Session] = LRUCache(SESSIONS_MAX)
         self._users = UserCache(USERS_MAX)
         self._passwords = PasswordChecks(hasher or Hasher(), self._users, self._clock)
 
@@ -162,7 +163,6 @@ class Authenticator:
         now = self._clock()
         if (cached := self._sessions.get(key)) is not None:
             if now < cached.expires and self._unchanged(cached, reader, version):
-                self._sessions.move_to_end(key)
                 if cached.address != address:
                     cached.address, cached.caller = address, replace(cached.caller, address=address)
                 return cached.caller
@@ -203,8 +203,6 @@ class Authenticator:
             self._sessions[self._hash(session)] = _Session(
                 caller, tuple(names), expires, version, address, accepted.is_single_factor
             )
-            if len(self._sessions) > SESSIONS_MAX:
-                self._sessions.popitem(last=False)
         return caller
 
     def attempt(self, session: str, reader: Reader, address: str) -> Attempt | None:
@@ -256,10 +254,12 @@ class Authenticator:
         no turn, so other addresses could otherwise use this lookup to test passwords.
         """
         now = self._clock()
-        cached = self._sessions.get(key := self._hash(session[: _SESSION_LENGTH_MAX + 1]))
-        if cached is None or cached.address != address or now >= cached.expires:
+        try:  # Every call comes here, and ``get`` costs twice as much.
+            cached = self._sessions[self._hash(session[: _SESSION_LENGTH_MAX + 1])]
+        except KeyError:
             return None
-        self._sessions.move_to_end(key)
+        if cached.address != address or now >= cached.expires:
+            return None
         return cached.caller if self._unchanged(cached, reader, version) else None
 
     def directory_name(self, session: str, reader: Reader, *, again: bool) -> str | None:
@@ -294,7 +294,7 @@ class Authenticator:
         self._verdicts.pop(key, None)
         if user:
             expires = self._clock() + self._expiration
-            self._verdicts.add(key, Verdict(user.name, user.oid, expires, user.stamp))
+            self._verdicts[key] = Verdict(user.name, user.oid, expires, user.stamp)
 
     def _clock(self) -> float:
         """Return the time, and clear the session and LDAP caches if it has jumped backwards.

@@ -7,9 +7,10 @@ copy of the database could send it.
 import hmac
 import math
 import re
-from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, field
+
+from cachetools import LRUCache
 
 from oned.api.logins.cipher_tokens import open_cipher_token, seconds_left
 from oned.base.clock_offsets import ClockOffsets
@@ -48,8 +49,7 @@ class UserCache:
     """Caches up to ``size`` parsed users by name, and evicts the least recently used."""
 
     def __init__(self, size: int) -> None:
-        self._size = size
-        self._users: OrderedDict[str, tuple[str, User, list[Denial]]] = OrderedDict()
+        self._users: LRUCache[str, tuple[str, User, list[Denial]]] = LRUCache(size)
 
     def __contains__(self, name: str) -> bool:
         return name in self._users
@@ -69,12 +69,9 @@ class UserCache:
             and cached[0] == body
             and cached[2] == DENIALS.find(reader, uid=cached[1].oid)
         ):
-            self._users.move_to_end(name)
             return cached[1]
         user = denials.add_to(reader, User.parse(body))
         self._users[name] = (body, user, DENIALS.find(reader, uid=user.oid))
-        if len(self._users) > self._size:
-            self._users.popitem(last=False)
         return user
 
 

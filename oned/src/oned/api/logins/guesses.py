@@ -1,10 +1,11 @@
 """Counts wrong secrets, and says how long the next attempt must wait."""
 
-from collections import OrderedDict
 from contextlib import suppress
 from functools import lru_cache
 from ipaddress import IPv6Network
 from typing import NamedTuple
+
+from cachetools import FIFOCache
 
 from oned.agent.backoff import Backoff
 
@@ -31,14 +32,6 @@ def network_of(address: str) -> str:
     return address
 
 
-def remember[K, V](table: OrderedDict[K, V], key: K, value: V, size: int) -> None:
-    """Store ``value`` as the most recent entry, and evict the oldest one beyond ``size``."""
-    table[key] = value
-    table.move_to_end(key)
-    if len(table) > size:
-        table.popitem(last=False)
-
-
 class _Wrong(NamedTuple):
     """The number of failures, the time of the last, and the end of the pause."""
 
@@ -51,7 +44,7 @@ class Guesses:
     """Recent failures by key."""
 
     def __init__(self) -> None:
-        self._wrong: OrderedDict[bytes, _Wrong] = OrderedDict()
+        self._wrong: FIFOCache[bytes, _Wrong] = FIFOCache(REMEMBERED_MAX)
 
     def count(self, key: bytes, now: float) -> int:
         """Return the number of recent failures."""
@@ -68,7 +61,7 @@ class Guesses:
         """Record a failure, start its pause if one is due, and return the number of failures."""
         count = self.count(key, now) + 1
         pause = Backoff(PAUSE_SECONDS, PAUSE_MAX_SECONDS).nth(count - FREE) if count >= FREE else 0
-        remember(self._wrong, key, _Wrong(count, now, now + pause), REMEMBERED_MAX)
+        self._wrong[key] = _Wrong(count, now, now + pause)
         return count
 
     def retract(self, key: bytes, recorded_at: float) -> None:

@@ -18,12 +18,13 @@ failed from there is paused on its own, so a forgotten job delays nobody.
 import asyncio
 import math
 from bisect import insort
-from collections import Counter, OrderedDict
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from operator import attrgetter
 
 import structlog
+from cachetools import FIFOCache
 
 from oned.api.logins.guesses import (
     FREE,
@@ -32,7 +33,6 @@ from oned.api.logins.guesses import (
     REMEMBERED_MAX,
     Guesses,
     network_of,
-    remember,
 )
 
 NAMES_FREE = 20
@@ -119,19 +119,19 @@ class _Address:
     """The recent failures from one network.
 
     Attributes:
-        names: the time of the last failure of each recent name, oldest first.
+        names: the time of the last failure of each recent name.
         count: the failures since ``NAMES_FREE`` names have failed.
         paused_at: the start of the latest pause.
     """
 
-    names: OrderedDict[bytes, float] = field(default_factory=OrderedDict)
+    names: FIFOCache[bytes, float] = field(default_factory=lambda: FIFOCache(NAMES_FREE))
     count: int = 0
     paused_at: float = -math.inf
 
     def takes_turns(self, now: float) -> bool:
         """Return True if ``NAMES_FREE`` names have failed within ``MEMORY_SECONDS``."""
         is_full = len(self.names) >= NAMES_FREE
-        return is_full and now - next(iter(self.names.values())) < MEMORY_SECONDS
+        return is_full and now - min(self.names.values()) < MEMORY_SECONDS
 
 
 def _now() -> float:
@@ -158,9 +158,9 @@ class LoginQueue:
         self._users = Guesses()
         self._unknown = Guesses()  # apart, so that invented names do not evict real ones
         self._repeats = Guesses()
-        self._addresses: OrderedDict[str, _Address] = OrderedDict()
-        self._exempt: OrderedDict[bytes, None] = OrderedDict()
-        self._places: OrderedDict[bytes, tuple[float, float]] = OrderedDict()
+        self._addresses: FIFOCache[str, _Address] = FIFOCache(ADDRESSES_MAX)
+        self._exempt: FIFOCache[bytes, None] = FIFOCache(REMEMBERED_MAX)
+        self._places: FIFOCache[bytes, tuple[float, float]] = FIFOCache(PLACES_MAX)
 
     async def enter(self, attempt: Attempt, max_wait: float = MAX_WAIT_SECONDS) -> None:
         """Wait until the attempt's secret may be checked.
@@ -201,7 +201,7 @@ class LoginQueue:
     def exempt(self, attempt: Attempt) -> None:
         """Let the session in without a turn from now on, until it is rejected."""
         self._repeats.forget(attempt.session)
-        remember(self._exempt, attempt.session, None, REMEMBERED_MAX)
+        self._exempt[attempt.session] = None
 
     def refund(self, attempt: Attempt) -> None:
         """Give the attempt's turn to the next one, because it was no wrong guess."""
@@ -229,8 +229,8 @@ class LoginQueue:
     def _count_for_address(self, attempt: Attempt, now: float) -> bool:
         """Record a name's failure from an address. Return True if the address is paused now."""
         address = self._addresses.get(attempt.network) or _Address()
-        remember(self._addresses, attempt.network, address, ADDRESSES_MAX)
-        remember(address.names, attempt.who, now, NAMES_FREE)
+        self._addresses[attempt.network] = address
+        address.names[attempt.who] = now
         if not address.takes_turns(now):
             address.count = 0
             return False
@@ -247,7 +247,7 @@ class LoginQueue:
         insort(self._waiters, waiter, key=attrgetter("first_sent"))
         self._advance()
         if not waiter.turn.done():
-            remember(self._places, attempt.session, (waiter.first_sent, waiter.arrived), PLACES_MAX)
+            self._places[attempt.session] = waiter.first_sent, waiter.arrived
             self._make_room()
         if not await waiter.turn:
             raise self._refusal(self._names(attempt).pause(attempt.who, _now()))

@@ -9,10 +9,11 @@ password is known, every other secret is known to be wrong without a hash.
 import asyncio
 import hmac
 import math
-from collections import OrderedDict
 from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
+
+from cachetools import LRUCache
 
 from oned.api.logins.credentials import (
     Accepted,
@@ -68,8 +69,8 @@ class PasswordChecks:
         self._clock = clock
         self._hasher = hasher
         self._waiting = 0
-        self._right: OrderedDict[str, _Right] = OrderedDict()
-        self._wrong: OrderedDict[tuple[bytes, str], None] = OrderedDict()
+        self._right: LRUCache[str, _Right] = LRUCache(RIGHT_MAX)
+        self._wrong: LRUCache[tuple[bytes, str], bool] = LRUCache(WRONG_MAX)
         self._running: dict[tuple[bytes, str], asyncio.Future[str | None]] = {}
 
     async def verify(
@@ -136,12 +137,8 @@ class PasswordChecks:
             return is_right
         right = self._right.get(user.name)
         if right and right.stored == user.password:
-            self._right.move_to_end(user.name)
             return hmac.compare_digest(right.key, key)
-        if (key, user.password) in self._wrong:
-            self._wrong.move_to_end((key, user.password))
-            return False
-        return None
+        return False if self._wrong.get((key, user.password)) else None
 
     def _was_right_before_conversion(self, user: User, key: bytes) -> bool:
         """Return True if the password matched the user's former digest, under the same stamp."""
@@ -180,12 +177,7 @@ class PasswordChecks:
         if hmac.compare_digest(slow_hash, user.password):
             self._remember_right(user, key)
             return
-        self._wrong[key, user.password] = None
-        if len(self._wrong) > WRONG_MAX:
-            self._wrong.popitem(last=False)
+        self._wrong[key, user.password] = True
 
     def _remember_right(self, user: User, key: bytes) -> None:
         self._right[user.name] = _Right(key, user.password, user.oid, user.stamp)
-        self._right.move_to_end(user.name)
-        if len(self._right) > RIGHT_MAX:
-            self._right.popitem(last=False)

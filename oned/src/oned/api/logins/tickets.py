@@ -18,10 +18,11 @@ has passed.
 import hmac
 import json
 import re
-from collections import OrderedDict
 from collections.abc import Callable
 from enum import StrEnum
 from typing import NamedTuple
+
+from cachetools import FIFOCache
 
 from oned.base.clock_and_rng import Sources
 from oned.fitness.clocks import is_future
@@ -101,7 +102,7 @@ class Tickets:
         self._may_sign_twice = may_sign_twice
         self._vault = vault
         self._sources = sources
-        self._ended: OrderedDict[str, None] = OrderedDict()
+        self._ended: FIFOCache[str, None] = FIFOCache(ENDED_MAX)
 
     def issue(self, holder: Holder, seconds: int, *, began: int = 0) -> Ticket:
         """Return a new signed ticket for a user who has just been authenticated.
@@ -157,8 +158,6 @@ class Tickets:
     def end(self, ticket: Ticket) -> None:
         """Revoke a ticket in this server's memory. ``one.user.logout`` does so for the others."""
         self._ended[ticket.login_id] = None
-        if len(self._ended) > ENDED_MAX:
-            self._ended.popitem(last=False)
 
 
 def _is_signed(cipher: AttributeCipher, ticket: Ticket, holder: Holder) -> bool:

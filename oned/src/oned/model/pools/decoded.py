@@ -29,6 +29,8 @@ def size_of(body: str) -> int:
 class Decoded:
     """Evicts the entries that were used least recently. Any thread may use it.
 
+    ``cachetools`` would add 15 Python calls to each write, which exceeds its budget of cost.
+
     Attributes:
         entries: by body, the model that it decodes to, its values and its size.
         size: the sum of those sizes, which is at most ``bytes_max``.

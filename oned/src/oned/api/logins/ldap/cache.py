@@ -1,6 +1,5 @@
 """Remembers the sessions that an LDAP directory has accepted, by their keyed hash."""
 
-from collections import OrderedDict
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
@@ -24,14 +23,6 @@ class Verdict(NamedTuple):
     def is_for(self, user: User) -> bool:
         """Return True if this cached login is the user's, and has not been revoked since."""
         return user.enabled and (self.uid, self.stamp) == (user.oid, user.stamp)
-
-
-class Verdicts(OrderedDict[bytes, Verdict]):
-    def add(self, key: bytes, verdict: Verdict) -> None:
-        """Cache an accepted login, and evict the oldest one if there are over ``VERDICTS_MAX``."""
-        self[key] = verdict
-        if len(self) > VERDICTS_MAX:
-            self.popitem(last=False)
 
 
 def account_name(given: str) -> str:

@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from functools import cache, lru_cache
 from hashlib import blake2b
 
+from cachetools import FIFOCache
+
 from oned.agent.protocol.records import Stamp
 from oned.model.calls.call import Call
 from oned.model.calls.failures import not_found
@@ -65,7 +67,7 @@ class Builder:
         )
         self._references: dict[Key, Reference | None] = {}
         self._images: dict[int, str] = {}
-        self._specs: dict[bytes, tuple[Key, ...]] = {}
+        self._specs: FIFOCache[bytes, tuple[Key, ...]] = FIFOCache(_CACHED_SPECS_MAX)
 
     def advance(self, call: Call) -> None:
         """Switch to a new call and this server's current log index, and drop the cached objects.
@@ -144,8 +146,6 @@ class Builder:
         """
         digest = blake2b(vm.spec.to_xml().encode()).digest()
         if digest not in self._specs:
-            if len(self._specs) == _CACHED_SPECS_MAX:
-                del self._specs[next(iter(self._specs))]
             self._specs[digest] = tuple(_named_in(vm.spec))
         return self._specs[digest]
 
