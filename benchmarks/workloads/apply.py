@@ -74,7 +74,6 @@ async def _propose(store: Store, callers: int, count: int, directory: Path) -> f
         limit_purge=100_000,
         purge_interval=60.0,
         solo=False,
-        fixed_id=None,
         name="server-0",
     )
     node = Node(store, settings, directory / "snapshots")

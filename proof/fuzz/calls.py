@@ -84,7 +84,7 @@ class Target:
         )
         self._store = store
         options = Options(election_timeout=1.0, heartbeat=0.15)
-        settings = Settings(options, 1000, 1000, 5.0, solo=True, fixed_id=None, name="fuzz")
+        settings = Settings(options, 1000, 1000, 5.0, solo=True, name="fuzz")
         self._node = Node(store, settings, directory / "snapshots")
         registry = all_methods()
         self._dispatcher = Dispatcher(Services(self._node, Config()), registry, Forwarder())

@@ -53,7 +53,7 @@ MIXED_EVERY = 5
 
 
 class Former(Options):
-    """An older version, with only the first level, a longer lease, and no notion of fitness."""
+    """An older version, with only the first level, and a longer lease."""
 
     @property
     @override
@@ -196,10 +196,6 @@ class Machine(Host):
         return not self.loop.dead
 
     @property
-    def is_former(self) -> bool:
-        return self.node is not None and isinstance(self.node.settings.options, Former)
-
-    @property
     def endpoint(self) -> str:
         return f"http://{self.name}:2633/RPC2"
 
@@ -231,11 +227,8 @@ class Machine(Host):
         )
         node.failed.add_done_callback(self._failed)
         self.node = node
-        self.peers = SimPeers(
-            self, node.peer_events, self.world.zone_uuid, is_former=self.is_former
-        )
-        if not self.is_former:
-            node.fitness.add(*probes.of(self, self.world.network, self.world.chance("probes")))
+        self.peers = SimPeers(self, node.peer_events, self.world.zone_uuid)
+        node.fitness.add(*probes.of(self, self.world.network, self.world.chance("probes")))
         services = Services(node, self.config, sources=node.sources, keys=self.keys)
         self._dispatcher = Dispatcher(services, REGISTRY, SimForwarder(self))
         self._wire(node, self._dispatcher)
@@ -272,7 +265,6 @@ class Machine(Host):
             limit_purge=1000,
             purge_interval=PURGE_SECONDS,
             solo=False,
-            fixed_id=None,
             name=self.name,
             digest_pass_seconds=DIGEST_PASS_SECONDS,
             latest_level=levels.FIRST if release is Former else LATEST,

@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol, override
 
@@ -21,10 +21,9 @@ from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
 from oned.api.steps.request import Envelope
 from oned.base.background import Supervisor
 from oned.base.errors import PeerError
-from oned.fitness.reports import FitnessReport
 from oned.net.tcp import TcpState
 from oned.node import Node
-from oned.node.transport.codec import FITNESS, Frame, Hello, Remembered
+from oned.node.transport.codec import Remembered
 from oned.node.transport.links import Link
 from oned.node.transport.peers import CONNECT_SECONDS, PeerEvents, Peers
 from oned.transactions.fair_scheduling import Account, Work
@@ -74,37 +73,11 @@ class SimLink(Link):
         return self._observe()
 
 
-class FormerLink(SimLink):
-    """The link of a release that knows nothing of fitness."""
-
-    @override
-    def supports(self, name: str) -> bool:
-        return name != FITNESS and super().supports(name)
-
-    @override
-    def send(self, frame: Frame) -> bool:
-        if isinstance(frame, Hello):
-            frame = replace(frame, supports=tuple(it for it in frame.supports if it != FITNESS))
-        return super().send(frame)
-
-    @override
-    async def receive(self) -> Frame | None:
-        frame = await super().receive()
-        if isinstance(frame, FitnessReport):
-            # Not raised: nobody awaits the task of a link.
-            error = AssertionError("a former release is sent an unknown frame")
-            asyncio.get_running_loop().call_exception_handler({"exception": error})
-        return frame
-
-
 class SimPeers(Peers):
     """The peers of one machine's process."""
 
-    def __init__(
-        self, machine: Server, events: PeerEvents, zone_uuid: str, *, is_former: bool
-    ) -> None:
+    def __init__(self, machine: Server, events: PeerEvents, zone_uuid: str) -> None:
         self._machine = machine
-        self._link_type = FormerLink if is_former else SimLink
         self._now = machine.loop.time
         self._name = machine.name
         self._events = events
@@ -120,8 +93,7 @@ class SimPeers(Peers):
 
     async def start(self) -> None:
         self._machine.listening = True
-        if self._link_type is SimLink:
-            self._tasks.keep("watch of the leader", self._watch_leader)
+        self._tasks.keep("watch of the leader", self._watch_leader)
 
     async def stop(self) -> None:
         self._machine.listening = False
@@ -130,14 +102,14 @@ class SimPeers(Peers):
     async def _connect(self, name: str, address: str) -> bool:
         remembered = self._events.remembers(name)
         socket = await self._machine.open(address, self._accepted_by(), CONNECT_SECONDS)
-        return await self._serve_link(self._link_type(name, socket, remembered))
+        return await self._serve_link(SimLink(name, socket, remembered))
 
     def _accepted_by(self) -> Callable[[Server, Socket], Awaitable[Any]]:
         name = self._name
 
         async def accept(far: Server, socket: Socket) -> None:
             assert far.peers is not None
-            link = far.peers._link_type(name, socket, far.peers._events.remembers(name))
+            link = SimLink(name, socket, far.peers._events.remembers(name))
             await far.peers._serve_link(link)
 
         return accept

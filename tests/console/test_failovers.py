@@ -103,15 +103,3 @@ def test_a_creation_whose_answer_is_lost_makes_one_vm(demo, visit, arrives):
     admin.button("Create VM").click()
     expect(admin.page.locator("h1")).to_have_text(name)
     assert demo.call("vmpool.info", -2, -1, -1, -1).count(f"<NAME>{name}<") == 1
-
-
-def test_a_page_of_the_former_release_can_still_act(demo, visit):
-    vm, page = demo.run_vm("former"), visit(demo.url, demo.session).page
-    page.get_by_role("heading", name="Overview").first.wait_for()
-    post = """([path, body]) => fetch(path, {
-      method: "POST", body: JSON.stringify(body), headers: { "X-OneZone-Console": "1" },
-    }).then((it) => it.json())"""
-    action = {"action": "poweroff", "id": vm}
-    assert not page.evaluate(post, ["outcome", action])["took_effect"]
-    assert page.evaluate(post, ["action", action]) == {"id": vm, "notes": []}
-    assert page.evaluate(post, ["outcome", action])["took_effect"]

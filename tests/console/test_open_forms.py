@@ -7,8 +7,6 @@ from playwright.sync_api import expect
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 CHANGED = "This was changed while the form was open."
-BEFORE_THE_LEVEL = """import("./connection.js").then(({ live }) =>
-  void Object.defineProperty(live, "level", { get: () => 5, set() {} }))"""
 
 
 def text(demo, kind, oid, path):
@@ -67,9 +65,6 @@ def test_a_text_that_has_changed_is_refused_until_the_user_chooses(demo, visit):
     admin.button("Use the new value").click()
     assert "second" in field.input_value()
 
-    bodies = []  # During an upgrade, the page must compare the texts without the server.
-    admin.page.evaluate(BEFORE_THE_LEVEL)
-    admin.page.on("request", lambda it: bodies.append(it.post_data or ""))
     answer(admin, "Attributes", "A=mine")
     demo.call("template.update", oid, "A=third", 0)
     send(admin)
@@ -79,7 +74,6 @@ def test_a_text_that_has_changed_is_refused_until_the_user_chooses(demo, visit):
     send(admin)
     expect(dialog).to_have_count(0)
     assert text(demo, "template", oid, "TEMPLATE/A") == "mine"
-    assert not [it for it in bodies if '"seen"' in it]
 
 
 def test_a_network_from_a_prefix_is_closed_and_shared_with_a_template(demo, visit):

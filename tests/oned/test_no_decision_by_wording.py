@@ -17,7 +17,7 @@ MESSAGE = re.compile(r"(\w+\.)*(error|finding|problem|reason|refusal|warning)(\.
 """Names that may hold a code instead. They may be compared, but not searched."""
 PHRASE = re.compile(r"(?!SELECT|INSERT|UPDATE|REPLACE).*\b[A-Za-z][a-z]+:? [a-z]{2}")
 SEARCHES = {"startswith", "endswith", "find", "index", "match", "fullmatch", "search", "partition"}
-EXEMPT = re.compile(r"agent/|(.*/)?compat[/.]|model/calls/older_servers.py")
+EXEMPT = re.compile(r"agent/|(.*/)?compat[/.]|model/calls/opennebula_failures.py")
 """The fallbacks for earlier releases, and the agent, which reads the errors of other programs."""
 
 ALLOWED = {
@@ -30,7 +30,6 @@ ALLOWED = {
         "cli/topics.py": (2, "a topic's title is its key"),
         "fitness/production.py": (1, "servers of 0.6 send a remedy without a code"),
         "cli/server/draining.py": (1, "it avoids repeating a text"),
-        "console/outcomes.py": (2, "it finds an action in a VM's log, not an error"),
         "federation/forwarding.py": (1, "it looks for the warning that it has just added"),
         "importing/settings.py": (1, "it shortens a text for display"),
         "model/common/dangling.py": (2, "see MARKERS"),

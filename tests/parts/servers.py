@@ -145,7 +145,7 @@ SERVERS = (
         "MariaDB, S3, HAProxy, Prometheus, the commands in the docs, protecting an upgraded zone",
         (
             "tests/oned/api/test_ldap_logins.py",
-            *files("tests/oned/processes", "calls_between_releases protected_upgrade"),
+            *files("tests/oned/processes", "protected_upgrade"),
             "tests/oned/importing/test_import_from_mariadb.py",
             "tests/oned/processes/test_zone_with_mysql.py",
             "tests/oned/storage/test_mysql.py",

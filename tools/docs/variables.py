@@ -54,8 +54,7 @@ SECTIONS = {
                 "`latest`, and perhaps `history`, the source is an archive of the log. "
                 "With `standby`, the zone goes on to follow that archive. "
                 "With `inactive`, the zone leaves its hosts alone until it is activated. "
-                "With `roll_back_accounts`, a federation's master waits for an administrator. "
-                "`ONED_FOUNDING` is an alias."
+                "With `roll_back_accounts`, a federation's master waits for an administrator."
             ),
         ),
     ],

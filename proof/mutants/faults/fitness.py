@@ -25,19 +25,6 @@ MUTANTS = (
         Edit(_EXCHANGE, "in report.transfers[:TRANSFERS_KEPT]:", "in ():"),
     ),
     _in(
-        "former-followers",
-        "unknown-counts-as-fit",
-        "A server of a former release never gets an automatic transfer.",
-        Edit(_WATCH, "report.findings if report else None,", "report.findings if report else (),"),
-        Edit(_WATCH, "report.uptime if report else 0.0", "report.uptime if report else 60.0"),
-    ),
-    _in(
-        "former-followers",
-        "report-to-a-former-release",
-        "A server of a former release is sent no frame on which it closes the connection.",
-        Edit(_EXCHANGE, " and link.supports(FITNESS) else None", " else None"),
-    ),
-    _in(
         "all-impaired",
         "transfer-among-equals",
         "A zone whose servers are equally impaired keeps its leader.",

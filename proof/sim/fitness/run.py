@@ -6,9 +6,8 @@ from dataclasses import replace
 from oned.raft.timing import Options
 from proof.sim import faults as zone_faults
 from proof.sim.fitness import faults
-from proof.sim.fitness.scenarios import SCENARIOS, former_followers, turn_off
+from proof.sim.fitness.scenarios import SCENARIOS, turn_off
 from proof.sim.fitness.transfers import HAND_OVER_SECONDS, Transfers, partitioned
-from proof.sim.machine import Former
 from proof.sim.run import Result, run_world
 from proof.sim.trial import ANSWERED_SECONDS, Fault, Trial
 from proof.sim.world import World
@@ -64,10 +63,6 @@ def _play(trial: Trial, transfers: Transfers, name: str) -> None:
         machine.clock.offset = chance.uniform(0, 1000)
         machine.pause()  # so that the servers do not assess themselves in step
         world.later(chance.random(), machine.resume)
-    if SCENARIOS[name] is former_followers:
-        machine.release = Former  # holds the level down; it starts too late to be elected
-        machine.crash(power_lost=False)
-        world.later(WARM_UP_SECONDS - 0.5, machine.start)
     world.run(WARM_UP_SECONDS + chance.random())
     trial.converge()
     world.note(f"scenario {name}")
@@ -103,7 +98,6 @@ def _stay_impaired(trial: Trial, transfers: Transfers, *, is_automatic: bool) ->
     impaired |= partitioned(trial)
     # Probes differ in speed, so the first successor may be found impaired later.
     world.run(2 * HAND_OVER_SECONDS)
-    is_known = not any(it.is_former for it in world.machines.values())
-    if is_automatic and is_known and left > 1 and len(impaired) < len(world.machines):
+    if is_automatic and left > 1 and len(impaired) < len(world.machines):
         transfers.until_another_leads(impaired, 0.0)
     transfers.expect_none("transfers stop")

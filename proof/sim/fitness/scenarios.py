@@ -5,7 +5,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from oned.raft.timing import Options
 from proof.linearizability import Outcome
 from proof.sim.fitness import faults
 from proof.sim.fitness.transfers import (
@@ -16,7 +15,7 @@ from proof.sim.fitness.transfers import (
     partitioned,
 )
 from proof.sim.liveness import ELECTED
-from proof.sim.machine import ELECTION_TIMEOUT, HEARTBEAT, Former, Machine
+from proof.sim.machine import ELECTION_TIMEOUT, HEARTBEAT, Machine
 from proof.sim.situations import another_leads, others
 from proof.sim.trial import ANSWERED_SECONDS, Trial
 
@@ -111,20 +110,6 @@ def _restart(trial: Trial, machine: Machine) -> None:
     trial.converge()
 
 
-def former_followers(trial: Trial, transfers: Transfers, chance: random.Random) -> None:
-    """In a rolling upgrade, the leader hands over only to a server that reports its fitness."""
-    leader = trial.leader()
-    upgraded = chance.choice(others(trial, leader))
-    for machine in others(trial, leader):
-        machine.release = Former
-        _restart(trial, machine)
-    faults.cut_clients(trial, leader, chance)
-    transfers.expect_none("no transfer to a server of unknown fitness")
-    upgraded.release = Options
-    _restart(trial, upgraded)
-    trial.wait(HAND_OVER_SECONDS, lambda: trial.leads(upgraded), "a fit server leads")
-
-
 def turned_off(trial: Trial, transfers: Transfers, chance: random.Random) -> None:
     """With AUTO_TRANSFER = NO, an impaired leader stays."""
     for machine in trial.world.machines.values():
@@ -216,7 +201,6 @@ SCENARIOS: dict[str, Scenario] = {
     "busy-leader": busy_leader,
     "brief-faults": brief_faults,
     "fault-follows-the-leader": fault_follows_the_leader,
-    "former-followers": former_followers,
     "turned-off": turned_off,
     "kept-leader": kept_leader,
     "campaigns-last": campaigns_last,

@@ -45,13 +45,11 @@ class Transfers:
         self._trial, self._world = trial, trial.world
         self.begun: list[Transfer] = []
         self.on_begin: Callable[[], None] = lambda: None
-        self._started: dict[str, float] = {}
         for machine in self._world.machines.values():
             machine.on_start = partial(self._watch, machine)
 
     def _watch(self, machine: Machine, node: Node) -> None:
         transfer = node.fitness._transfer
-        self._started[machine.name] = self._world.agenda.now
 
         async def watched(to: ServerId) -> bool:
             member = node.core.configuration.get(to)
@@ -71,9 +69,6 @@ class Transfers:
             world.rules.broken("transfers can be turned off", what)
         if kept_leader.despite(node.store, node.core.server_id) == ("all",):
             world.rules.broken("a kept leader stays", what)
-        # The leader may not know yet that a server has just been started with another release.
-        if to.is_former and world.agenda.now > self._started[to.name] + 4.0:
-            world.rules.broken("no transfer to a server of unknown fitness", what)
         since = world.agenda.now - WINDOW_SECONDS / (1 + DRIFT)
         moves = [it for it in self.moves() if it.at > since]
         if all(sum(fault in it.faults for it in moves) >= MOVES_MAX for fault in _faults(node)):

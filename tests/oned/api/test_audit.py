@@ -19,8 +19,6 @@ from oned.model.accounts import users
 from oned.model.audit import describing
 from oned.model.calls.registry import Type
 from oned.model.pools.encryption import AttributeCipher
-from oned.model.tables import levels
-from oned.model.tables.entry import Change
 from oned.resources.vms.model import Vm
 from oned.resources.zone import audit
 from tests.oned.api.audit_trail import ADMIN, ANN, BOB, Trail, logged, named, trail  # noqa: F401
@@ -277,16 +275,6 @@ async def test_the_command_filters_and_pages(trail, typed, monkeypatch):
     for options, cause in ((("--object", "cat"), "one of acl"), (("--since", "noon"), "an age")):
         assert cause in (await typed("onezone", "audit", *options))[2]
     assert "must be a number" in await trail.call("zone.audit", "-1", succeeds=False)
-
-
-async def test_at_a_lower_level_records_go_only_to_the_log(trail, database, logged):
-    database.apply(Change(levels.reached(levels.Level.SAFEGUARDS)))
-    await trail.call("group.allocate", "shop")
-    await trail.call("group.allocate", "shop", succeeds=False)
-    await trail.auditor.store_notes()
-    assert [(it["id"], it["outcome"]) for it in logged()] == [(None, "success"), (None, "refused")]
-    assert database.rows("SELECT count(*) FROM audit_records") == [(2,)]
-    assert not trail.services.audit.waiting
 
 
 async def test_it_can_be_turned_off(database, config, logged):

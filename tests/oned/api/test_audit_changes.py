@@ -9,7 +9,6 @@ from oned.model.accounts import passwords
 from oned.model.accounts.users import User
 from oned.model.audit import comparing, describing
 from oned.model.calls.draft import Draft
-from oned.model.tables import levels
 from oned.model.tables.entry import Change
 from oned.resources.zone import audit
 from tests.oned.api.audit_trail import ANN, BOB, trail  # noqa: F401
@@ -169,14 +168,6 @@ async def test_the_command_says_who_made_an_administrator(trail, typed):
     assert "user ann (4): created" in output
     assert output.endswith('NOTE: unset -> "a\\n\\x9b"\n')
     assert "not found" in (await typed("onezone", "audit", "--by", "nobody"))[2]
-
-
-async def test_records_of_the_former_level_are_unchanged_and_found_by_name(trail, database):
-    database.apply(Change(levels.reached(levels.Level.FITNESS)))
-    await trail.call("user.addgroup", 2, 0)
-    await trail.call("user.addgroup", 2, 0, succeeds=False)
-    assert len(await trail.read(-1, "user:ann", after="2")) == 2
-    assert "changes" not in str(database.rows("SELECT details FROM audit_records WHERE id > 2"))
 
 
 async def test_a_groups_administrator_sees_nothing_of_other_groups(trail):

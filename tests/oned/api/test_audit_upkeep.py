@@ -5,7 +5,6 @@ import json
 from collections import Counter
 from dataclasses import replace
 
-import aiohttp
 import pytest
 
 from oned.api import auditor
@@ -87,15 +86,6 @@ async def test_a_follower_has_its_notes_stored_once_even_if_an_answer_is_lost(
     await leader.auditor.log_changes()
     assert [it["call"] for it in await leader.read()] == ["login", "one.serveradmin.info"]
     assert logged() == []
-
-
-@pytest.mark.parametrize("signature", ["", "0" * 64, "é"])
-async def test_only_a_server_of_the_zone_stores_notes(trail, signature):
-    note = [0, 1, 0, 0, 1, ",", '{"call":"forged"}']
-    body = f"{signature} {json.dumps({'sender': [1, 'a'], 'notes': [note]})}"
-    async with aiohttp.request("POST", trail.url + "/audit", data=body) as response:
-        assert response.status == 403
-    assert len(await trail.read()) == 2
 
 
 async def test_notes_wait_for_a_leader_up_to_a_limit(trail, database, logged, monkeypatch):

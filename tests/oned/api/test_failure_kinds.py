@@ -7,12 +7,11 @@ import xmlrpc.client
 
 import aiohttp
 import pytest
-from aiohttp import web
 
 from oned.api.server import ApiServer
 from oned.base.errors import Busy, NotLeader, OutcomeUnknown, Rejected
 from oned.model.accounts.users import User
-from oned.model.calls.failures import NO_LEADER, Code, action_error, lost, transient
+from oned.model.calls.failures import Code, action_error, lost, transient
 from oned.model.calls.registry import Parameter, Registry, Type
 from oned.model.calls.replies import ATTRIBUTE_MAX
 from oned.model.common import checks
@@ -190,40 +189,3 @@ async def test_a_multicall_states_nothing_because_its_calls_differ(url):
     calls = [{"methodName": "one.group.allocate", "params": [ONEADMIN, "lab"]}] * 2
     body = xmlrpc.client.dumps((calls,), "system.multicall").encode()
     assert await stated(url, body) == (None, None)
-
-
-def as_in_0_4(*items):
-    values = "".join(f"<value>{it}</value>" for it in items)
-    return (
-        '<?xml version="1.0" encoding="UTF-8"?>\r\n<methodResponse><params><param><value><array>'
-        f"<data>{values}</data></array></value></param></params></methodResponse>\r\n"
-    )
-
-
-def old_failure(text):
-    text = f"<string>[one.group.allocate] {text}</string>"
-    return as_in_0_4("<boolean>0</boolean>", text, "<i4>8192</i4>", "<i4>-1</i4>", "<i8>-1</i8>")
-
-
-async def test_a_follower_adds_the_kind_that_an_older_leader_omits(database, config):
-    answers = {
-        old_failure(NO_LEADER): "transient",
-        old_failure("Cannot process request, zone disabled"): "refused",
-        old_failure(lost("this server stops", writes=True).text): "unknown",
-        as_in_0_4("<boolean>1</boolean>", "<boolean>0</boolean>", "<i4>0</i4>"): None,
-    }
-    texts = iter(answers)
-
-    async def answer(request):
-        await request.read()
-        return web.Response(text=next(texts), content_type="text/xml")
-
-    leader = web.ServerRunner(web.Server(answer))
-    await leader.setup()
-    await web.TCPSite(leader, "127.0.0.1", 0).start()
-    endpoint = f"http://127.0.0.1:{leader.addresses[0][1]}/RPC2"
-    async with serving(database, config, leader=endpoint) as url:
-        for kind in answers.values():
-            assert await stated(url, call("one.group.allocate", "lab")) == (kind, None)
-        await leader.cleanup()
-        assert (await stated(url, call("one.group.allocate", "lab")))[0] == "transient"

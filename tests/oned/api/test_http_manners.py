@@ -36,7 +36,7 @@ async def connect(port):
         writer.transport.abort()
 
 
-@pytest.mark.parametrize(("path", "status"), [("/RPC2", 200), ("/onegate", 400), ("/vm", 4)])
+@pytest.mark.parametrize(("path", "status"), [("/RPC2", 200), ("/vm", 4)])
 async def test_a_client_that_expects_100_continue_gets_it(server, config, path, status):
     async with connect(config.onegate.port if path == "/vm" else server.port) as (reader, writer):
         writer.write(head("Expect: 100-Continue\r\n", path))

@@ -1,32 +1,31 @@
 """What a release brought works once all servers of the zone know it."""
 
+from dataclasses import replace
+
 import pyone
 import pytest
 
-from oned.base.constants import LEVEL
+from oned.model.tables.levels import LATEST
 
 
 @pytest.fixture
-def former(database):
-    """A zone that was created by the first release."""
-    database.connection.execute("DELETE FROM system_attributes WHERE name = ?", (LEVEL,))
-    database.versions["system_attributes"] += 1
-    return database
+def _next_level(server, monkeypatch):
+    """Make one.clusterpool.info a method of the next level."""
+    methods, name = server.internals.registry._methods, "one.clusterpool.info"
+    monkeypatch.setitem(methods, name, replace(methods[name], level=LATEST + 1))
 
 
-async def test_a_call_names_the_servers_that_do_not_know_it(one, former):
-    former.lagging = lambda _level: ("zone-1", "zone-2")
-    for call in (
-        *(("hostpool.info",), ("host.allocate", "node-1", "kvm", "kvm", -1)),
-        ("group.vlan", 1, 'RULE=[ID="7",SCOPE="ANY"]'),
-    ):
-        with pytest.raises(pyone.OneActionException, match=r"a former release.*zone-1, zone-2"):
-            await one(*call)
-    assert await one("zone.level") == 1
+@pytest.mark.usefixtures("_next_level")
+async def test_a_call_names_the_servers_that_do_not_know_it(one, database):
+    database.lagging = lambda _level: ("zone-1", "zone-2")
+    with pytest.raises(pyone.OneActionException, match=r"a former release.*zone-1, zone-2"):
+        await one("clusterpool.info")
+    assert await one("zone.level") == LATEST
 
 
-async def test_a_level_that_is_held_is_the_reason(one, former):
-    assert await one("zone.holdlevel", 0, True) == 1
+@pytest.mark.usefixtures("_next_level")
+async def test_a_level_that_is_held_is_the_reason(one):
+    assert await one("zone.holdlevel", 0, True) == LATEST
     with pytest.raises(pyone.OneActionException, match="held, see 'onezone level"):
         await one("clusterpool.info")
 

@@ -10,8 +10,6 @@ from oned.controller.drivers.interface import TokenRejected, Unreachable
 from oned.controller.witnesses import AskingDriver, Witnesses
 from oned.model import activation, takeover
 from oned.model.activation import Phase
-from oned.model.tables import levels
-from oned.model.tables.entry import Change
 from oned.model.tables.orders import SSH
 from oned.resources.zone.restores import takeovers
 
@@ -56,14 +54,9 @@ async def test_the_only_host_makes_the_zone_inactive(connect, database, one):
     assert f"at {URL}" in activation.advice(database)
 
 
-@pytest.mark.parametrize("has_codes", [True, False])
-async def test_the_advice_follows_the_reason_code(connect, database, monkeypatch, has_codes):
-    if has_codes:
-        monkeypatch.setattr(activation, "SUCCESSOR", "says it in other words")
-    else:
-        database.apply(Change(levels.reached(levels.Level.FITNESS)))
+async def test_the_advice_follows_the_reason_code(connect, database, monkeypatch):
+    monkeypatch.setattr(activation, "SUCCESSOR", "says it in other words")
     await connect(A, REFUSAL)
-    assert ("reason_code" in str(activation.read_copy(database).row())) == has_codes
     assert "make it a standby of that zone" in activation.advice(database)
 
 
@@ -78,13 +71,6 @@ async def test_one_of_several_hosts_needs_a_second(connect, database, typed):
     assert (state(database), database.applied) == ((Phase.ACTIVE, True), applied)
     assert f"restarts no VM: host {A} obeys" in (await typed("onezone", "show", 0))[1]
     await connect(B, REFUSAL)
-    assert state(database) == (Phase.INACTIVE, False)
-
-
-@pytest.mark.usefixtures("hosts")
-async def test_a_zone_with_older_servers_becomes_inactive_at_once(connect, database):
-    database.apply(Change(levels.reached(takeover.LEVEL - 1)))
-    await connect(A, REFUSAL)
     assert state(database) == (Phase.INACTIVE, False)
 
 

@@ -123,14 +123,13 @@ def test_backups_are_listed_and_deleted(database, tmp_path, capsys):
     location = (folder / "zone.bck").as_uri()
     assert run("backup", "-s", database, "--to", location) == 0
     capsys.readouterr()
-    for name in ("backup-list", "list"):
-        assert run(name, "-j", folder.as_uri()) == 0
-        (found,) = json.loads(capsys.readouterr().out)
-        assert (found["location"], found["size"] > 0) == (location, True)
+    assert run("backup-list", "-j", folder.as_uri()) == 0
+    (found,) = json.loads(capsys.readouterr().out)
+    assert (found["location"], found["size"] > 0) == (location, True)
     assert run("backup-list", location) == 0
     assert "is not a directory" in capsys.readouterr().err
-    for name in ("backup-delete", "delete"):
-        assert run(name, location) == 0
+    for _ in range(2):
+        assert run("backup-delete", location) == 0
     assert list(folder.iterdir()) == []
     assert run("backup-delete", database.as_uri()) == 255
     assert "is no backup: its name does not end in .bck" in capsys.readouterr().err

@@ -23,7 +23,7 @@ from tests.oned.cli.zone_answers import zone_xml
 
 NOWHERE = "http://127.0.0.1:1/RPC2"
 
-FIT, OLD, DOWN = {}, {"state": State.UNKNOWN}, {"state": State.UNREACHABLE}
+FIT, DOWN = {}, {"state": State.UNREACHABLE}
 DIFFERS = {"impairments": (Shown.of(SETTINGS.found("differs in VM_RESTRICTED_ATTR")),)}
 STALLED = {"problems": (WRITES_STALLED.concern("It waits"),)}
 
@@ -55,9 +55,8 @@ def zone(monkeypatch, run):
                 f"<RAFT><SERVER_ID>{it.id}</SERVER_ID><STATE>{2 + it.leads}</STATE><TERM>1</TERM>"
                 f"<ZONE_ID>{number}</ZONE_ID></RAFT>"
             )
-            if it.state is not State.UNKNOWN:
-                view = Overview(it.name, servers, **overview)
-                front.answers["one.zone.fitness"] = overview_xml(view)
+            view = Overview(it.name, servers, **overview)
+            front.answers["one.zone.fitness"] = overview_xml(view)
             monkeypatch.setenv("ONE_XMLRPC", front.endpoint)
         return list(fronts.values())
 
@@ -78,7 +77,6 @@ def names(result):
         ((FIT,), {}, 0, "size"),
         ((FIT, FIT), {}, 0, "size"),
         ((FIT, DIFFERS, FIT), {}, 0, "settings"),
-        ((OLD, FIT, OLD), {}, 0, "unknown unknown"),
         ((FIT, FIT, FIT), {"auto_transfer": False}, 0, "transfers_off"),
         (({"despite": ("cpu",)}, FIT, FIT), {}, 0, "kept"),
         ((FIT, FIT, impaired()), {}, 1, "clock"),
@@ -100,13 +98,11 @@ def names(result):
         ((impaired(),), {"leader_stays": "it is alone"}, 1, "clock size"),
         ((FIT, FIT, DOWN), {}, 1, "unreachable quorum"),
         ((FIT, FIT, FIT, FIT, DOWN), {}, 1, "unreachable"),
-        ((FIT, FIT, impaired(DATABASE)), {}, 1, "database quorum"),
+        ((FIT, FIT, impaired(DATABASE, can_write=False)), {}, 1, "database quorum"),
         ((FIT, FIT, {"voter": False}), {}, 1, "learner quorum"),
         ((FIT, FIT, FIT), {"leader": None}, 1, "no_leader"),
         ((DOWN, FIT, FIT), {}, 1, "unreachable no_leader quorum"),
         ((DOWN, FIT, DOWN), {}, 1, "unreachable unreachable no_quorum"),
-        ((OLD, OLD, OLD), {}, 255, "unknown unknown unknown"),
-        ((OLD, OLD, DOWN), {}, 1, "unknown unknown unreachable quorum"),
     ],
 )
 def test_findings_and_exit_code(zone, run, *, servers, overview, code, expected):
@@ -162,22 +158,20 @@ def test_a_server_that_answers_is_not_called_down(zone, run, own, expected, advi
     assert "Start it" not in result.out
 
 
-def test_a_zone_of_an_earlier_release_is_not_called_well(zone, run):
-    zone(OLD, OLD, OLD)
+def test_a_zone_that_reports_no_fitness_is_not_called_well(zone, run):
+    for front in zone(FIT, FIT, FIT):
+        del front.answers["one.zone.fitness"]
     result = run(onezone, "check")
-    assert "no problems" not in result.out
-    assert "could not be checked" in result.err
+    assert (result.code, result.out) == (255, "")
+    assert "may run an earlier release" in result.err
 
 
-def test_the_leaders_view_counts_and_trouble_is_a_problem(zone, run):
-    leader, _, asked = zone(FIT, FIT, FIT)
+def test_the_leaders_view_counts(zone, run):
+    *_, asked = zone(FIT, FIT, FIT)
     lonely = [Server(at, f"server-{at}", True, False, State.UNREACHABLE) for at in range(3)]
     asked.answers["one.zone.fitness"] = overview_xml(Overview("server-2", tuple(lonely)))
-    status = leader.answers["one.zone.raftstatus"]
-    leader.answers["one.zone.raftstatus"] = status.replace("</R", "<TROUBLE>is odd</TROUBLE></R")
     result = run(onezone, "check", "-j")
-    assert (result.code, names(result)) == (1, "trouble")
-    assert "server-0 is odd" in result.out
+    assert (result.code, names(result)) == (0, "")
 
 
 def test_servers_that_only_their_peers_reach_are_judged_by_them(zone, run):
@@ -222,7 +216,7 @@ def test_show_names_impairments_in_full_and_leaves_the_rest_as_it_was(zone, run)
 
 @pytest.mark.parametrize("form", [(), ("--xml",), ("--json",)])
 def test_show_adds_nothing_to_a_healthy_zone(zone, run, form):
-    fronts = zone(FIT, OLD, FIT, auto_transfer=False)
+    fronts = zone(FIT, FIT, FIT, auto_transfer=False)
     shown = run(onezone, "show", "0", *form).out
     for front in fronts:
         front.answers.pop("one.zone.fitness", None)
@@ -230,16 +224,15 @@ def test_show_adds_nothing_to_a_healthy_zone(zone, run, form):
 
 
 @pytest.mark.parametrize(
-    ("words", "level", "refusal"),
+    ("words", "refusal"),
     [
-        (("0", "--despite", "clock"), 5, "needs zone level 6"),
-        (("--despite", "clock"), 6, "needs a server"),
-        (("0", "--despite", " ,"), 6, "names of impairments"),
+        (("--despite", "clock"), "needs a server"),
+        (("0", "--despite", " ,"), "names of impairments"),
     ],
 )
-def test_a_leader_that_would_not_be_kept_is_not_promoted(zone, run, words, level, refusal):
+def test_a_leader_that_would_not_be_kept_is_not_promoted(zone, run, words, refusal):
     (front,) = zone(FIT)
-    front.answers |= {"one.zone.level": level, "one.zone.transferleader": 0}
+    front.answers |= {"one.zone.transferleader": 0}
     result = run(onezone, "server-promote", "0", *words)
     assert (result.code, refusal in result.err) == (255, True)
     assert "one.zone.transferleader" not in [it[0] for it in front.calls]

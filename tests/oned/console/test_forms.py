@@ -43,18 +43,14 @@ async def test_a_submit_that_was_lost_is_carried_out_by_its_repeat(admin, vm, da
 
 
 async def test_a_submit_without_a_receipt_is_never_repeated(admin, vm, database, monkeypatch):
-    before = {"key": new_key(), "level": receipts.RECEIPTS.level - 1}
-    assert (await submit(admin, "vm-hold", vm, sent=before))["id"] == vm
-    assert receipts.RECEIPTS.get(database, 0) is None
-
+    await submit(admin, "vm-hold", vm)
     monkeypatch.setattr(receipts, "KEPT", 1)
     dropped = {"key": new_key()}
     await submit(admin, "vm-release", vm, sent=dropped)
     await submit(admin, "vm-hold", vm)
     applied = database.applied
-    for sent in (before, dropped):
-        again = await submit(admin, "vm-release", vm, sent=sent | {"attempt": "repeat"})
-        assert (again["is_unknown"], again["can_retry"]) == (True, False)
+    again = await submit(admin, "vm-release", vm, sent=dropped | {"attempt": "repeat"})
+    assert (again["is_unknown"], again["can_retry"]) == (True, False)
     assert database.applied == applied
 
 

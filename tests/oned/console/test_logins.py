@@ -11,6 +11,7 @@ from oned.console import live, logins, selection
 from oned.raft.types import NO_SERVER, Role
 from oned.resources.accounts import logouts
 from tests.oned.api.conftest import as_user, one, server, sources
+from tests.oned.console.browser import submit
 
 __all__ = ["as_user", "one", "server", "sources"]  # fixtures: changes come through another server
 
@@ -159,7 +160,7 @@ async def test_a_server_that_cannot_decrypt_ends_no_login_and_calls_no_factor_un
 
 @pytest.mark.parametrize("origin", ["http://127.0.0.1:1", "http://other.test", "null", None])
 async def test_other_origins_are_refused(alice, origin):
-    for method, path in [("POST", "action"), ("POST", "session"), ("DELETE", "session")]:
+    for method, path in [("POST", "submit"), ("POST", "session"), ("DELETE", "session")]:
         assert (await alice.send(method, path, {}, Origin=origin)).status == 403
     assert (await alice.send("GET", "tunnel/vm/0/vnc", Origin=origin)).status == 403
     with pytest.raises(aiohttp.WSServerHandshakeError, match="403"):
@@ -167,7 +168,7 @@ async def test_other_origins_are_refused(alice, origin):
 
 
 async def test_a_form_cannot_act_and_a_proxy_can(alice):
-    assert (await alice.send("POST", "action", {}, **{"X-OneZone-Console": None})).status == 403
+    assert (await alice.send("POST", "submit", {}, **{"X-OneZone-Console": None})).status == 403
     proxied = {"Origin": "https://cloud.test", "X-Forwarded-Host": "cloud.test"}
     assert (await alice.log_in("alice", "secret", **proxied)).cookies["onezone_session"]["secure"]
 
@@ -185,13 +186,8 @@ async def test_a_malformed_request_is_refused(alice, body):
         assert (response.status, [*await response.json()]) == (400, ["error", "is_unknown"])
 
 
-async def test_a_tenant_gets_nothing_of_the_zone_and_no_other_methods(alice):
+async def test_a_tenant_gets_nothing_of_the_zone(alice):
     assert "Not authorized" in (await alice.view(view="zone"))["error"]
-    asked = {"session": alice.ticket, "view": "server"}
-    assert (await alice.send("POST", "peer", asked)).status == 403
-    assert (await alice.send("POST", "peer", asked | {"session": ""})).status == 401
-    for action, status in [("transfer", 403), ("one.user.passwd", 400)]:
-        assert (await alice.send("POST", "action", {"action": action, "id": 0})).status == status
 
 
 async def test_leases_come_in_pages_and_only_those_that_the_api_shows(alice, one):
@@ -238,12 +234,12 @@ async def test_user_inputs_are_checked_and_stay_values(alice, one):
     await alice.log_in()
 
     def create(**given):
-        return alice.send("POST", "action", {"action": "create", "id": oid, "inputs": given})
+        return submit(alice, "vm-create", oid, **{f"input {it}": given[it] for it in given})
 
     for wrong in ({}, {"SITE": "a", "COUNT": "5"}, {"SITE": "a", "CPU": "9"}, {"SITE": "]]>"}):
-        assert (await create(**wrong)).status == 400
+        assert "error" in await create(**wrong)
     site = '"\nMEMORY="1\\'
-    vm = await one("vm.info", (await (await create(SITE=site, KIND="db")).json())["id"])
+    vm = await one("vm.info", (await create(SITE=site))["id"])
     assert (vm.ID, vm.TEMPLATE["MEMORY"]) == (0, "64")
     assert dict(vm.USER_TEMPLATE).items() >= {"SITE": site, "COUNT": "2", "KIND": "web"}.items()
 

@@ -73,16 +73,16 @@ def test_each_problem_of_the_list_has_its_runbook(concern, status, runbook):
         (impairments.SETTINGS, [], 1),
     ],
 )
-def test_impairments_are_shown_under_a_leader_that_reports_none(impairment, critical, notices):
+def test_impairments_are_shown_from_a_followers_view(impairment, critical, notices):
     state = State.FIT if notices else State.IMPAIRED
     servers = (
-        Server(0, "s0", True, True, State.UNKNOWN),
+        Server(0, "s0", True, True, State.FIT),
         Server(1, "s1", True, False, State.FIT),
         Server(2, "s2", True, False, state, (Shown.of(impairment.found("is <b>odd</b>")),)),
     )
     own = report(1, fitness=msgspec.to_builtins(Overview("s1", servers)))
     shown = zone.assemble(own, {0: report(0, "leader"), 2: None}, NOW)
-    assert [it["fitness"]["state"] for it in shown["servers"]] == ["unknown", "fit", state]
+    assert [it["fitness"]["state"] for it in shown["servers"]] == ["fit", "fit", state]
     assert [(it["is_critical"], it["text"], it["remedy"]) for it in shown["problems"]] == [
         (each, "s2 is <b>odd</b>.", impairment.remedy) for each in critical
     ]

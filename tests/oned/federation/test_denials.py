@@ -9,7 +9,7 @@ from oned.model.accounts.denials import ACCOUNT, Denial
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.federation import log
-from oned.model.federation.messages import Deny, Failed, Forward, Pull
+from oned.model.federation.messages import Deny, Forward, Pull
 from oned.model.tables.entry import Change
 from oned.resources.accounts import revocations
 from oned.resources.federation import denials, promotion, roles
@@ -290,19 +290,13 @@ async def test_tenants_cannot_crowd_out_an_administrator(world, monkeypatch):
 
 
 @scenario
-async def test_a_disabled_master_is_recognised_by_its_code_or_its_former_text(world):
-    def reply_of_0_5(*, reason_code, **members):
-        return Failed(**members)
-
+async def test_a_disabled_master_is_recognised_by_its_code(world):
     master, slave, _ = await cut_off(world)
     await world.settle()
     await master("zone.enable", 0, False)
-    for release in (
-        patch("oned.model.calls.failures.ZONE_DISABLED", "Other words"),
-        patch("oned.federation.master.Failed", reply_of_0_5),
-    ):
-        with release, pytest.raises(Refused, match="zone 0, is disabled"):
-            await add_token(slave)
+    other_words = patch("oned.model.calls.failures.ZONE_DISABLED", "Other words")
+    with other_words, pytest.raises(Refused, match="zone 0, is disabled"):
+        await add_token(slave)
 
 
 @scenario

@@ -2,12 +2,7 @@
 
 import asyncio
 
-import pytest
-from msgspec.structs import replace
-
 from oned.base.errors import Busy, OutcomeUnknown
-from oned.federation.master import Master
-from oned.model.federation.messages import Failed
 from tests.oned.federation.scenarios import scenario
 
 
@@ -24,20 +19,6 @@ def failing_with(error):
     return propose
 
 
-@pytest.fixture(params=["current", "older"])
-def masters_release(request, monkeypatch):
-    """An older master's replies lack the kind and the attribute."""
-    handle = Master.handle
-
-    async def handle_as_before(*arguments):
-        reply = await handle(*arguments)
-        return replace(reply, kind="", attribute="") if isinstance(reply, Failed) else reply
-
-    if request.param == "older":
-        monkeypatch.setattr(Master, "handle", handle_as_before)
-
-
-@pytest.mark.usefixtures("masters_release")
 @scenario
 async def test_the_kind_reaches_the_caller(world, monkeypatch):
     master, slave = await world.federate(2)

@@ -9,7 +9,7 @@ from oned.model.calls.failures import Failure
 from oned.model.federation import membership, successions
 from oned.model.federation.membership import INVITATIONS, MEMBERS
 from oned.model.pools.encryption import AttributeCipher
-from oned.resources.federation import certificates, expulsions, promotion, welcoming
+from oned.resources.federation import certificates, expulsions, promotion
 from tests.oned.federation.rejoining import rejoin
 from tests.oned.federation.scenarios import ALICE, add_user, scenario
 from tests.oned.federation.world import Refused
@@ -192,13 +192,10 @@ async def test_successions_are_bounded_and_reach_a_new_zone_and_a_new_master(wor
 
 @scenario
 async def test_refusals(world):
-    master, slave = world.add(), world.add()
+    master = world.add()
     with pytest.raises(Refused, match="in no federation"):
         await master("federation.replacekey")
-    await master.invite("old")
-    await master.decide(welcoming.admit, replace(slave.applicant("secret"), level=1))
-    with pytest.raises(Refused, match="Upgrade them first"):
-        await master("federation.replacekey")
+    await master.invite("east")
     await add_user(master, "alice")
     with pytest.raises(Refused, match="Only the group oneadmin"):
         await master("federation.replacekey", session=ALICE)

@@ -6,7 +6,6 @@ import json
 import pytest
 
 from oned.cli.programs.oneacl.commands import encode_rule
-from oned.model.federation import membership
 from oned.resources.federation import promotion
 from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario
 from tests.oned.federation.world import Refused
@@ -159,20 +158,3 @@ async def test_a_hook_gets_secrets_under_the_key_of_its_own_zone(world):
     (event,) = events(slave)
     assert sealed in event
     assert "hidden" not in event
-
-
-@scenario
-async def test_beside_older_zones_only_the_masters_hooks_run_and_a_new_hook_says_so(
-    world, monkeypatch
-):
-    monkeypatch.setattr(membership, "supported", lambda _reader: 1)
-    master, slave = await world.federate(2)
-    for zone in (master, slave):
-        answer = await zone.answer("hook.allocate", HOOK.format("one.user.allocate"))
-        assert "only while its zone is the master" in answer.warnings[0]
-    await add_user(slave, "alice")
-    with pytest.raises(Refused, match="taken"):
-        await add_user(slave, "alice")
-    await world.settle()
-    assert (len(events(master)), len(events(slave))) == (2, 0)
-    assert not master.rows("SELECT 1 FROM federation_log WHERE body LIKE '%\"event\"%'")

@@ -9,9 +9,8 @@ from oned.model.accounts import passwords, protection, users
 from oned.model.accounts.protection import State
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.tables import repairs
-from oned.model.tables.levels import Level
 from tests.oned.federation.rejoining import errors, join, rejoin, token_for
-from tests.oned.federation.scenarios import ALICE, add_token, add_user, scenario, set_level, works
+from tests.oned.federation.scenarios import ALICE, add_token, add_user, scenario, works
 from tests.oned.federation.standby_site import ARCHIVE, Site
 from tests.oned.federation.world import Refused
 
@@ -165,27 +164,6 @@ async def test_salts_alone_are_no_difference_for_a_returning_zone(world, protect
     await rejoin(world, slave, master, keep=True)
     await assert_protected(world)
     assert master.names()[2:] == ["alice", "bob"]
-
-
-@scenario
-async def test_an_older_zone_and_protection_exclude_each_other(world):
-    master, old, protected = world.add(), world.add(), world.add()
-    set_level(old, Level.FITNESS)
-    await protect(protected)
-    with pytest.raises(Refused, match="protects its credentials, which the new zone cannot"):
-        await old("federation.join", await token_for(protected), "pw-2")
-    await protected("federation.leave")
-    await rejoin(world, old, master)
-    with pytest.raises(Refused, match="once all servers of the zone know it"):
-        await protect(old)
-    with pytest.raises(Refused, match=r"needs federation level 3\. Upgrade zone 100"):
-        await protect(master)
-    with pytest.raises(Refused, match=r"the federation cannot do yet\. Upgrade zone 100"):
-        await join(protected, await token_for(master, "third"))
-    assert (state(master), len(master.status.members)) == (State.PLAIN, 2)
-    set_level(old, Level.SHARED_FAULTS)
-    await asyncio.sleep(10)
-    await protect(master)
 
 
 @pytest.mark.parametrize("restored", ["slave", "master", "rolled back"])

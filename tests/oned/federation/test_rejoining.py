@@ -335,21 +335,6 @@ async def test_an_inquiry_needs_the_key_the_token_and_the_password(world):
 
 
 @scenario
-async def test_a_master_of_0_4_takes_a_zone_back_only_with_its_own_accounts(world):
-    master, zone = await world.federate(2)
-    fresh = world.add()
-    await add_user(zone, "alice")
-    await zone("federation.leave")
-    master.knows_inquiries = False
-    token = await token_for(master)
-    with pytest.raises(Refused, match=r"user 2 \(alice\)\n.*Upgrade the master"):
-        await join(zone, token, keep=True)
-    assert await join(zone, token, replace=True) == EAST
-    assert await join(fresh, await token_for(master, "west")) == EAST + 1
-    await world.settle()
-
-
-@scenario
 async def test_contradicting_choices_are_refused(world):
     master, zone = world.add(), world.add()
     with pytest.raises(Refused, match="not both"):

@@ -9,9 +9,7 @@ from lxml import etree
 from oned.api.logins.tickets import Ticket
 from oned.model.accounts import users
 from oned.model.federation import log
-from oned.model.tables import levels
 from oned.model.tables.entry import Change
-from oned.model.tables.levels import Level
 from tests.oned.federation.scenarios import ALICE, add_token, add_user, log_in, scenario, works
 
 THERE_AND_BACK = {
@@ -92,7 +90,7 @@ async def test_a_groups_token_ends_with_the_membership(world, leave):
     [({"enabled": False}, ("user.enable", 2, True)), ({"groups": {1}}, ("user.addgroup", 2, 100))],
 )
 @scenario
-async def test_what_an_earlier_release_has_ended_stays_so(world, ended, back):
+async def test_a_token_without_a_serial_stays_ended(world, ended, back):
     zone = world.add()
     await zone("group.allocate", "lab")
     await zone("user.allocate", "alice", "secret", "core", [1, 100])
@@ -105,7 +103,7 @@ async def test_what_an_earlier_release_has_ended_stays_so(world, ended, back):
 
 
 @scenario
-async def test_a_login_of_an_earlier_release_stays_valid(world):
+async def test_a_login_of_a_user_without_a_stamp_stays_valid(world):
     zone = world.add()
     await add_user(zone, "alice")
     now, password = zone.services.now(), users.stored_password("core", "secret")
@@ -116,27 +114,6 @@ async def test_a_login_of_an_earlier_release_stays_valid(world):
     await zone("user.enable", 2, True)
     await add_token(zone)
     assert await works(zone, login)
-
-
-@pytest.mark.parametrize("change", ["disabled", "password"])
-@scenario
-async def test_below_the_level_nothing_new_is_stored(world, change):
-    zones = master, slave = world.add(), world.add()
-    slave.database.apply(Change(levels.reached(Level.SAFEGUARDS)))
-    master.database.apply(Change(levels.reached(Level.SAFEGUARDS)))
-    await slave.join(master)
-    await add_user(master, "alice")
-    token = await add_token(master)
-    await world.settle()
-    sessions = [(zone, it) for zone in zones for it in (token, log_in(zone))]
-    await asyncio.sleep(1)
-    for call in THERE_AND_BACK[change]:
-        await slave(*call)
-    await add_token(slave)
-    assert not any([await works(*it) for it in sessions])
-    assert all([await works(zone, log_in(zone)) for zone in zones])
-    body = users.body_of(master.database, "alice")
-    assert not etree.fromstring(body).xpath("STAMP | DENIED | */SERIAL")
 
 
 @scenario

@@ -31,7 +31,7 @@ from oned.federation import Federation, joins
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.failures import Failure, action_error
 from oned.model.federation import membership
-from oned.model.federation.joining import Inquiry, Overview, Referral, Unsupported
+from oned.model.federation.joining import Inquiry, Overview, Referral
 from oned.model.federation.messages import Applicant, LinkError, Reply, Request, Untrusted
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.entry import Change, decode, encode
@@ -141,7 +141,6 @@ class Zone:
         self.config = replace(
             config, federation=replace(config.federation, addresses=self.addresses)
         )
-        self.knows_inquiries = True
         self.key_file = world.directory / f"one_key-{number}"
         self.key_file.write_text(f"{number:x}" * 32)
         cipher = AttributeCipher(self.key_file.read_text())
@@ -193,8 +192,6 @@ class Zone:
             raise LinkError("no route", may_have_run=False)
         assert certificates.fingerprint(other.certificate) == token.fingerprint
         is_inquiry = isinstance(question, Inquiry)
-        if is_inquiry and not other.knows_inquiries:
-            raise Unsupported("not found")
         answer = await joins.answer(other.changes, _over_the_wire(question, type(question)))
         if self.world.loses(question):
             raise LinkError("the connection was lost", may_have_run=True)

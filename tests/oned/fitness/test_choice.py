@@ -22,7 +22,7 @@ def found(names):
 
 
 def rival(server_id, names="", **more):
-    return Rival(server_id, None if names is None else found(names), **more)
+    return Rival(server_id, found(names), **more)
 
 
 def after(seconds, own, *rivals, **more):
@@ -54,8 +54,8 @@ def test_a_successor_must_have_been_fitter_without_a_break():
 
 @pytest.mark.parametrize(
     "other",
-    [rival(1, None), rival(1, is_ready=False), rival(1, uptime=1.0), rival(1, "cpu")],
-    ids=["unknown", "behind", "just started", "equal"],
+    [rival(1, is_ready=False), rival(1, uptime=1.0), rival(1, "cpu")],
+    ids=["behind", "just started", "equal"],
 )
 def test_an_unsuitable_server_gets_no_transfer(other):
     choice = after(60, "cpu", other)
@@ -116,17 +116,16 @@ def test_a_leader_is_kept_despite_what_was_named_and_nothing_else():
     assert after(60, "clock address", rival(1), despite=["clock"]).to == 1
 
 
-def test_unknown_fitness_ranks_between_fit_and_impaired():
-    rivals = [rival(0, "address"), rival(1, "cpu key"), rival(2, "cpu"), rival(3, None), rival(4)]
+def test_a_server_that_has_just_started_ranks_between_fit_and_impaired():
+    rivals = [rival(0, "address"), rival(1, "cpu key"), rival(2, "cpu")]
+    rivals += rival(3, uptime=1.0), rival(4)
     assert [it.server_id for it in sorted(rivals, key=rank)] == [4, 3, 2, 1, 0]
-    assert rank(rival(5, uptime=1.0)) == rank(rival(3, None))
 
 
 @pytest.mark.parametrize(
     ("own", "other", "expected"),
     [
         ("cpu", rival(1), True),
-        ("cpu", rival(1, None), True),
         ("cpu", rival(1, "cpu"), False),
         ("cpu", rival(1, is_ready=False), False),
         ("settings", rival(1), False),

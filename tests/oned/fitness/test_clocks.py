@@ -16,7 +16,7 @@ class Server:
 
     def __init__(self, wrong=0, voters=("a",), **peers):
         self.true, self.wrong, self.voters, self.peers = START, wrong, voters, peers
-        self.memory, self.mute = None, ()
+        self.memory = None
         self.start()
 
     def start(self, after=0):
@@ -33,7 +33,7 @@ class Server:
         self.uptime += seconds
         for name, wrong in self.peers.items():
             self.clock.hear(name, self.true + wrong, 0.001)
-        self.clock.tick(self.voters, self.mute)
+        self.clock.tick(self.voters)
 
     def jump(self, wrong):
         self.wrong = wrong
@@ -154,13 +154,6 @@ def test_a_new_process_waits_for_its_peers_and_doubts_itself_if_they_disagree():
     server.peers["c"] = 0
     server.run()
     assert server.state == (0, True, True)
-
-
-def test_among_peers_of_an_older_release_it_is_a_lone_server():
-    server = Server(voters=VOTERS)
-    server.mute = ("b",)
-    assert server.jump(0) == WELL
-    assert server.jump(400 * DAY) == (0, False, True)
 
 
 @pytest.mark.parametrize(

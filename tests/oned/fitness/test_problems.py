@@ -78,19 +78,17 @@ def test_only_impairments_can_move_the_leader():
     assert (assessment.findings, assessment.problems) == ((clock,), (takeover,))
 
 
-def test_the_zones_problem_is_listed_once_also_under_a_leader_of_release_0_5():
+def test_the_zones_problem_is_listed_once():
     findings = problems.ZONE_DISABLED.found("Disabled"), problems.AUDIT_OFF.found("is off")
     bare = [Server(number, f"s{number}", True, not number, State.FIT) for number in range(3)]
-    upgraded = [
+    reporting = [
         replace(
             server,
             problems=tuple(problems.concern_of(finding, server.name) for finding in findings),
         )
         for server in bare[1:]
     ]
-    listed = problem_list.standing(
-        Overview("s0", tuple(bare)), Overview("s1", (bare[0], *upgraded))
-    )
+    listed = problem_list.standing(Overview("s0", (bare[0], *reporting)))
     assert [concern.text for concern in listed] == ["s1 is off", "s2 is off", "Disabled"]
 
 

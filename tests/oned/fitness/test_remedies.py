@@ -171,13 +171,9 @@ def view(name: str, installation: Installation) -> Overview:
     return Overview(name, tuple(servers), installation=installation)
 
 
-def test_a_client_fits_its_advice_to_the_first_server_that_says_how_it_is_installed():
-    former = etree.fromstring(overview_xml(view("s0", TRIAL)))
-    former.remove(former.find("INSTALLATION"))
-    current = etree.fromstring(overview_xml(view("s1", TRIAL)))
-    down, _ = problem_list.standing(survey._overview(former))
-    assert down.remedy == problems.UNREACHABLE.remedy
-    down, _ = problem_list.standing(survey._overview(former), survey._overview(current))
+def test_a_client_fits_its_advice_to_how_the_server_is_installed():
+    answer = etree.fromstring(overview_xml(view("s0", TRIAL)))
+    down, _ = problem_list.standing(survey._overview(answer))
     assert down.remedy == (
         "Start it with 'oned zone up --dir /tmp/zone'. If it runs, read /tmp/zone/s2/oned.log."
     )

@@ -213,7 +213,7 @@ def test_a_service_may_date_its_token_by_either_time(zone, wrong):
     assert left(zone.true - 19 * DAY) < 0
 
 
-def test_the_longest_memory_fits_the_file_of_release_0_5():
+def test_the_longest_memory_fits_its_file():
     time = 99_999_999_999.99
     memory = Memory(time, time, time, time, 99_999, time, int(time), 14 * DAY, 14 * DAY, 9999.99)
     assert len(msgspec.json.encode(memory)) <= 256

@@ -79,7 +79,6 @@ def virtual_machines(zone):
     zone("template.instantiate", template, "own", True, "", True)
     zone("template.delete", zone("template.clone", template, "deep", True), True)
     zone("template.chmod", template, *SHARED, True)
-    zone.view("template", id=template)
     zone.view("template-text", id=template)
     common(zone, "template", template)
     zone.several(

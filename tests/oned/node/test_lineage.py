@@ -137,7 +137,7 @@ def test_an_older_history_is_refused_and_a_newer_one_silences_this_server():
     assert judged(lineage("a"), greeting("stranger", history=named("a", "b"))) == Refusal.HISTORY
 
 
-def test_in_a_zone_rebuilt_a_former_release_must_have_got_its_data_here():
+def test_in_a_zone_rebuilt_a_peer_without_a_history_must_have_got_its_data_here():
     founded = lineage("a", "b")
     assert judged(founded, greeting(disk=PEER)) == ""  # it was made a voter with this disk
     assert judged(founded, greeting(disk="another")) == Refusal.HISTORY

@@ -14,8 +14,6 @@ from oned.model.audit.records import RECORDS
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.net.tcp import TcpState
 from oned.node import call_channel
-from oned.node.transport import codec
-from oned.node.transport.links import Link
 from oned.resources.accounts.provider_users import Person
 from tests.oned.node.zone_of_nodes import until
 from tests.oned.node.zone_with_api import running_zone_with_api
@@ -181,8 +179,7 @@ async def test_abandoned_writes_count_towards_the_limit(calls, monkeypatch):
     assert await calls.to(LEADER) == "aa"
 
 
-async def test_a_foreign_or_disconnected_peer_gets_neither_call_nor_fallback(calls, monkeypatch):
-    calls.peer_calls.add_fallback(WRITE, lambda *_: pytest.fail("the API port may lack TLS"))
+async def test_a_foreign_or_disconnected_peer_gets_no_call(calls, monkeypatch):
     for name, claimant in ((THIRD, CALLER), (CALLER, THIRD)):
         events = calls.zone.nodes[claimant].peer_events
 
@@ -202,18 +199,8 @@ async def test_a_foreign_or_disconnected_peer_gets_neither_call_nor_fallback(cal
     assert calls.started == []
 
 
-@pytest.fixture(params=["current", "older"])
-def _each_release(request, monkeypatch):
-    """Run with peers that announce calls and with peers that do not. Break the other transport."""
-    if request.param == "older":
-        monkeypatch.setattr(codec, "SUPPORTS", (codec.DIGESTS, codec.SAMPLES, codec.FITNESS))
-        monkeypatch.delattr(Link, "send_reliably")
-    else:
-        monkeypatch.delattr("oned.api.forwarding.Forwarder.forward")
-
-
-@pytest.mark.usefixtures("_each_release")
-async def test_only_an_older_peer_is_called_on_its_api_port(tmp_path):
+async def test_a_peer_is_not_called_on_its_api_port(tmp_path, monkeypatch):
+    monkeypatch.delattr("oned.api.forwarding.Forwarder.forward")
     async with running_zone_with_api(tmp_path, servers=2) as zone:
         auditors = {name: Auditor(api.internals.dispatcher) for name, api in zone.apis.items()}
         services = zone.apis[CALLER].internals.services
@@ -224,7 +211,6 @@ async def test_only_an_older_peer_is_called_on_its_api_port(tmp_path):
         assert sum("192.0.2.1" in record.details for record in records) == 1
 
 
-@pytest.mark.usefixtures("_each_release")
 async def test_a_sign_on_is_retried_until_the_leader_decides(tmp_path, monkeypatch):
     monkeypatch.setattr(ProviderLogins, "sign", lambda *_: "signature")  # They have no one_key.
     errors = [Busy(), OutcomeUnknown(), Failure(Code.AUTHENTICATION, "disabled"), Busy()]
@@ -237,3 +223,18 @@ async def test_a_sign_on_is_retried_until_the_leader_decides(tmp_path, monkeypat
         with pytest.raises(Failure, match="disabled"):
             await zone.apis[CALLER].provider_logins.record(Person("a#b", "carol", {1}), "attempt")
     assert len(errors) == 1
+
+
+async def test_a_peer_that_cannot_read_calls_is_refused(calls, monkeypatch):
+    events = calls.zone.nodes[THIRD].peer_events
+
+    def hello(to, honest=events.hello):
+        return replace(honest(to), supports=tuple({*honest(to).supports} - {"calls"}))
+
+    monkeypatch.setattr(events, "hello", hello)
+    with capture_logs() as logged:
+        for link in calls.links(THIRD, CALLER):
+            await link.close()
+        await until(lambda: f"{THIRD} runs a release that is too old" in str(logged))
+    assert await failure_of(calls.to(THIRD)) == NOT_RUN
+    assert calls.started == []

@@ -89,7 +89,6 @@ class Zone:
             limit_purge=1000,
             purge_interval=0.2,
             solo=False,
-            fixed_id=None,
             name=name,
             latest_level=self._latest_level(name),
         )

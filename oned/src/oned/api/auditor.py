@@ -61,10 +61,8 @@ def store_notes(call: Call, batch: NoteBatch) -> None:
     """Add to ``call`` the changes that insert a batch of notes into the audit table.
 
     The batch's ID is stored as its sender's latest. If that ID is already stored, nothing is added,
-    so a retry after a lost answer is harmless. Raises ``Failure`` if the zone's level is too low
-    for the audit table.
+    so a retry after a lost answer is harmless.
     """
-    call.require(RECORDS.level, "The audit trail")
     if SENDERS.get(call.reader, batch.sender.server_id) != batch.sender:
         draft = Draft(call)
         draft.put(SENDERS, batch.sender)
@@ -148,15 +146,12 @@ class Auditor:
         """Send this server's queued notes to the leader in batches, to be stored.
 
         If a batch fails, the error is raised, and the next run retries the same batch. Notes stay
-        queued while the zone is disabled or read-only, and are discarded if its level is too low.
+        queued while the zone is disabled or read-only.
         """
         self._audit.count_omitted()
         services = self._services
         waiting = self._audit.waiting
         while (waiting or self._batch) and not (services.zone_disabled or services.is_read_only):
-            if services.level < RECORDS.level:
-                waiting.clear()
-                return
             self._batch = self._batch or self._next_batch()
             if self._database.leads():
                 await self._changes.decide(store_notes, self._batch)
@@ -188,7 +183,7 @@ class Auditor:
         """
         services = self._services
         database = self._database
-        if not database.serves() or services.level < gaps.LEVEL:
+        if not database.serves():
             return
         is_on = self._audit.is_enabled
         stored = gaps.open_gaps(database.reader)

@@ -2,8 +2,7 @@
 
 Anybody can send a header. So only the entries of ``X-Forwarded-For`` that trusted proxies wrote are
 used, and a server that forwards a request signs the client's address with the zone's ``one_key``. A
-request without a valid signature, such as one from a server of an earlier release, is attributed to
-its sender.
+request without a valid signature is attributed to its sender.
 """
 
 import hmac

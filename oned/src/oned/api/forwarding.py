@@ -2,18 +2,12 @@
 
 A call that was sent is never retried, since it may have run even if its answer is lost. The caller
 is told that the outcome is unknown.
-
-Servers of older releases do not state a failure's kind in an HTTP header.
 """
 
 import asyncio
-import re
 import ssl
-import xmlrpc.client
 from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager
-from typing import Any, cast
-from xml.parsers.expat import ExpatError
 
 import aiohttp
 
@@ -82,11 +76,6 @@ It is shorter than the server's keep-alive timeout, so that a reused connection 
 """
 
 _OK = 200
-_FAILED = re.compile(
-    rb"<methodResponse>(?:<fault>|<params><param><value><array><data><value><boolean>0)"
-)
-_HEAD_BYTES = 160
-"""How many bytes at the start of a response are searched for the sign of a failure."""
 
 _UNREACHABLE = "Cannot process request, the leader cannot be reached"
 
@@ -257,28 +246,10 @@ def _unreachable(error: Exception) -> str:
 def _with_headers(body: bytes, response: aiohttp.ClientResponse) -> bytes:
     """Return the leader's response body, annotated with its failure kind or its warnings.
 
-    Both are read from the HTTP headers. If a failure has no such header, its kind is inferred from
-    the body.
+    Both are read from the HTTP headers.
     """
     headers = response.headers
     if kind := replies.read_kind(headers.get(replies.KIND_HEADER)):
         details = (headers.get(replies.ATTRIBUTE_HEADER), headers.get(replies.REASON_HEADER))
         return replies.failed(body, kind, *map(replies.read_attribute, details))
-    if _FAILED.search(body, 0, _HEAD_BYTES):
-        return _with_unstated_kind(body)
     return with_warnings(body, warnings.from_headers(headers.getall(warnings.HEADER, ())))
-
-
-def _with_unstated_kind(body: bytes) -> bytes:
-    """Return an older leader's failure response, annotated with the kind that its text implies.
-
-    An XML-RPC fault counts as ``REFUSED``, and a malformed response as ``UNKNOWN``.
-    """
-    try:
-        _, text, code, *_ = cast("Any", xmlrpc.client.loads(body)[0][0])
-    except xmlrpc.client.Fault:
-        return replies.failed(body, FailureKind.REFUSED)
-    except ExpatError, xmlrpc.client.Error, ValueError:
-        return replies.failed(body, FailureKind.UNKNOWN)
-    failure = replies.received(code, text)
-    return replies.failed(body, failure.kind, failure.attribute)

@@ -27,11 +27,9 @@ from oned.model.access.callers import SERVER
 from oned.model.accounts import denials, users
 from oned.model.calls import failures
 from oned.model.calls.failures import Failure, transient
-from oned.model.tables.levels import Level
 from oned.resources.accounts import directory_users
 from oned.resources.accounts.directory_users import Account, Entry
 from oned.transactions.changes import Changes
-from oned.transactions.readers import Current
 
 UPDATE_ACCOUNT = Procedure(
     "LDAP logins", str, type(None), writes=True, seconds=SECONDS_MAX, is_idempotent=True
@@ -81,16 +79,14 @@ class DirectoryLogins:
         verified again, and the session is not forwarded further.
 
         Raises:
-            Failure: the directory is unavailable or busy, the zone's level is too low, or the
-                account cannot be updated. A federation's slave zone ignores the last case if the
-                user has only gained rights.
+            Failure: the directory is unavailable or busy, or the account cannot be updated. A
+                federation's slave zone ignores the last case if the user has only gained rights.
         """
         services = self._services
         authenticator = self._services.authenticator
         name = authenticator.directory_name(session, services.database.reader, again=for_follower)
         if name is None or services.database.is_removed:
             return
-        services.call("login", SERVER, Current(services)).require(Level.OPERATIONS, "LDAP")
         entry = await self._look_up(session, address)
         account = entry and directory_users.map_groups(services.database.reader, name, entry)
         if entry and not account and (user := self._user(name)) and user.enabled:

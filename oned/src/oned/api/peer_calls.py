@@ -4,9 +4,7 @@ A feature declares a ``Procedure``, and registers its handler with ``PeerCalls.s
 leader with ``Leader.call``, and any other member with ``PeerCalls.call``. A call returns the
 procedure's reply or raises ``PeerFailure``, and runs at most once unless it is idempotent.
 
-A zone may mix releases, so a procedure's name never changes, and new fields need defaults. Peers of
-release 0.5 and earlier do not support these calls. For them a procedure can have a fallback, which
-sends the request over HTTP to the API port: see ``oned.api.compat``.
+A zone may mix releases, so a procedure's name never changes, and new fields need defaults.
 """
 
 import asyncio
@@ -122,13 +120,9 @@ class PeerCalls:
         self._channel: CallChannel | None = None
         self._procedures: dict[str, Procedure[Any, Any]] = {}
         self._handlers: dict[str, Callable[[Any, str], Awaitable[Any]]] = {}
-        self._fallbacks: dict[str, Callable[[Destination, Any, str], Awaitable[Any]]] = {}
 
     def attach(self, channel: CallChannel) -> None:
-        """Start sending and answering calls over ``channel``, the Raft node's peer connections.
-
-        Until a channel is attached, outgoing calls use their fallback.
-        """
+        """Start sending and answering calls over ``channel``, the Raft node's peer connections."""
         self._channel = channel
         channel.answer = self._answer
 
@@ -146,18 +140,6 @@ class PeerCalls:
         self._procedures[procedure.name] = procedure
         self._handlers[procedure.name] = handler
 
-    def serves(self, procedure: Procedure[Any, Any]) -> bool:
-        """Return True if this server has a handler for the procedure."""
-        return procedure.name in self._handlers
-
-    def add_fallback[Request, Reply](
-        self,
-        procedure: Procedure[Request, Reply],
-        send: Callable[[Destination, Request, str], Awaitable[Reply]],
-    ) -> None:
-        """Register the function that replaces ``call`` for peers that cannot read calls."""
-        self._fallbacks[procedure.name] = send
-
     async def call[Request, Reply](
         self,
         destination: Destination,
@@ -167,17 +149,12 @@ class PeerCalls:
     ) -> Reply:
         """Run a procedure on another server, for the client at ``address``, and return its reply.
 
-        Uses the procedure's fallback if the peer is too old for these calls, or ``attach`` was not
-        called. A mere disconnection does not select the fallback, because that may lack TLS.
-
         Raises:
             PeerFailure: the request could not be sent, the handler failed, or there is no reply.
         """
         name = destination.member.name
-        if self._channel is None or self._channel.lacks_support(name):
-            if (fallback := self._fallbacks.get(procedure.name)) is None:
-                raise _unserved(procedure.name)
-            return cast("Reply", await fallback(destination, request, address))
+        if self._channel is None:
+            raise _unserved(procedure.name)
         encoded = Raw(msgspec.json.encode(request))
         peer = f"server {name}" if destination.term is None else "the leader"
         message = _RequestMessage(procedure.name, encoded, address, destination.term)

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 import structlog
 from aiohttp import web
 
-from oned.api import compat, ldap_logins, oidc_logins, simple_http, suspensions
+from oned.api import ldap_logins, oidc_logins, simple_http, suspensions
 from oned.api.bodies import SMALL
 from oned.api.channels import addresses, authorities, backups, tunnels, uploads
 from oned.api.channels.onegate import routes
@@ -127,8 +127,6 @@ class ApiServer:
             directory = ldap_logins.DirectoryLogins(*writers, self._suspensions)
             services.ask_directory = directory.prepare
         self.provider_logins = oidc_logins.ProviderLogins(*writers, self._suspensions)
-        older_peers = compat.PrivateRoutes(services, self._forwarder, self.provider_logins.sign)
-        self._routes.update(older_peers.routes)
         self.peer_calls = services.peer_calls
         if call_channel is not None:
             self.peer_calls.attach(call_channel)

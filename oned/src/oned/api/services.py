@@ -21,7 +21,6 @@ from oned.model.access.callers import Caller
 from oned.model.accounts import protection
 from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.calls.failures import Failure
-from oned.model.tables.levels import Level
 from oned.net.disconnects import Disconnects
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
@@ -59,7 +58,7 @@ class Services(TransactionServices):
         self.clients = Clients(config.trusted_proxies, self.vault)
         self.peer_calls = PeerCalls(database)
         self.disconnects = Disconnects(lambda: self.metrics.reject("answer_not_taken"))
-        self.tickets = Tickets(self.vault, sources, lambda: self.level >= Level.SHARED_FAULTS)
+        self.tickets = Tickets(self.vault, sources)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,
             expiration=config.session_expiration_time_seconds,

@@ -1,7 +1,7 @@
 """Has the leader suspend users whom their identity provider has verified, but no longer admits.
 
 Such a user may never try to log in again. So a server that cannot have the suspension stored, as
-without a leader or under one of an older release, keeps it in memory and retries.
+without a leader, keeps it in memory and retries.
 """
 
 import asyncio

@@ -244,7 +244,7 @@ class Client:
                 error_text = response.read(_ERROR_BYTES).decode(errors="replace").strip()
                 raise ClientError(
                     f"{self.endpoint} gives no backup: {error_text or response.reason}",
-                    kind=kind_of_status(response, error_text),
+                    kind=kind_of_status(response),
                 )
             with path.open("wb") as file:
                 while block := response.read(_BLOCK):
@@ -430,17 +430,13 @@ def _get_json(client: Client, path: str) -> Any:
     return None
 
 
-def kind_of_status(response: http.client.HTTPResponse, text: str = "") -> FailureKind:
-    """Classify an HTTP error from a server or a proxy, to decide whether a retry is safe.
-
-    ``text`` is the response's body.
-    """
-    from oned.model.calls import older_servers, replies  # noqa: PLC0415 (rarely needed)
+def kind_of_status(response: http.client.HTTPResponse) -> FailureKind:
+    """Classify an HTTP error from a server or a proxy, to decide whether a retry is safe."""
+    from oned.model.calls import replies  # noqa: PLC0415 (rarely needed)
 
     if stated := replies.read_kind(response.headers.get(replies.KIND_HEADER)):
         return stated
-    implied = replies.kind_by_status(response.status)
-    if implied is FailureKind.REFUSED or older_servers.is_lasting(text):
+    if replies.kind_by_status(response.status) is FailureKind.REFUSED:
         return FailureKind.REFUSED
     # A proxy may have passed the request on.
     return FailureKind.TRANSIENT if "X-One-Not-Run" in response.headers else FailureKind.UNKNOWN

@@ -366,7 +366,7 @@ def _check_ports(config: Config, reader: _Reader) -> None:
     """
     taken = {config.port: "PORT"}
     sections = [("PEER", config.peer.port), ("ADMIN", config.admin.port)]
-    if reader.given("FEDERATION", "PORT"):  # A file of 0.3 may use the default for another port.
+    if reader.given("FEDERATION", "PORT"):  # A lone zone may use its default for another port.
         sections.append(("FEDERATION", config.federation.port))
     for section, port in sections:
         if port in taken:

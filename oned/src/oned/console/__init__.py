@@ -16,7 +16,7 @@ access to the API.
 - ``selection`` keeps a filtered, sorted list current, with the help of ``changed_objects`` and of
   the search and sort values in ``cache``.
 - ``search`` interprets a list's search box, and ``vm_usage`` ranks VMs by CPU and memory use.
-- ``peers`` asks other servers for their local state; ``compat`` reaches older releases.
+- ``peers`` asks other servers for their local state.
 - ``problems`` presents the problems of the zone and its objects.
 - ``forecasts`` caches which VMs would restart if their host failed.
 - ``backup_facts`` reads when VMs were backed up, and when their jobs run.
@@ -27,7 +27,6 @@ access to the API.
 - ``task_states`` tells whether the work of a call still runs, or how it ended.
 - ``forms`` declares the forms; ``submits`` previews them, and submits each exactly once.
   ``form_requests`` bounds the work of repeated requests.
-- ``actions`` and ``outcomes`` serve pages of release 0.3 that stay open during an upgrade.
 - ``static`` has the browser's code: plain ES modules, which ``bundle`` joins, and CSS.
 
 Terms:

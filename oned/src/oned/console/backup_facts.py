@@ -104,5 +104,5 @@ def seconds_run(call: Call, job: BackupJob) -> int:
     """
     ended = tasks.Status.DONE, tasks.Status.FAILED, tasks.Status.CANCELLED
     wanted = *map(int, ended), tasks.Subject.BACKUPJOB.value, job.oid, job.last_backup_time
-    spans = call.reader.rows(_SECONDS_RUN, wanted) if call.has(tasks.LEVEL) else []
+    spans = call.reader.rows(_SECONDS_RUN, wanted)
     return sum(int(seconds or 0) for (seconds,) in spans) if spans else job.last_backup_duration

@@ -152,7 +152,7 @@ def _of_state(vm: VmFacts) -> str:
 
 def _scheduled_backups(call: Call, oid: int) -> list[ScheduledAction]:
     """Return the pending scheduled backups of the VM ``oid``."""
-    actions = SCHEDULES.find(call.reader, vm=oid) if call.has(SCHEDULES.level) else []
+    actions = SCHEDULES.find(call.reader, vm=oid)
     return [action for action in actions if action.action == BACKUP and action.is_pending]
 
 

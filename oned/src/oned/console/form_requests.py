@@ -30,7 +30,7 @@ class FormRequests:
         """Return a form's preview. The current task is cancelled if ``connection`` closes.
 
         Raises:
-            Refusal: too many previews are in progress. Pages of all releases retry its status.
+            Refusal: too many previews are in progress. Pages retry its status.
         """
         if limit := self._previews.refusal(viewer.payer):
             viewer.services.metrics.reject("console_previews")

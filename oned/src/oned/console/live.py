@@ -78,7 +78,6 @@ VIEWS: dict[str, type[View]] = {
     "vm-backups": vm_parts.BackupsView,
     "vm-firewall": vm_parts.FirewallView,
     "screen": vms.ScreenView,
-    "template": vms.TemplateView,
 }
 
 PER_USER = 64
@@ -231,7 +230,7 @@ class _Page:
     async def _send_heartbeats(self) -> None:
         """Look for changed views and send a heartbeat every ``TICK_SECONDS``, until cancelled.
 
-        A heartbeat has the time, the zone's feature level, and whether this server is serving and
+        A heartbeat has the time, the zone's level, and whether this server is serving and
         has a leader.
 
         Raises:

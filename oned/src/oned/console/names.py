@@ -96,7 +96,7 @@ class Names:
         calls run.
         """
         kind = kinds()[noun]
-        if kind.taken_by or not self._call.has(kind.level):
+        if kind.taken_by:
             return self._select(noun, "oid", "name = ?", name)
         ((last,),) = self._call.reader.rows(f"SELECT MAX(oid) FROM {kind.table}")  # noqa: S608
         ids: list[int] = []
@@ -143,13 +143,10 @@ class Names:
     def _select(self, noun: str, column: str, condition: str, value: str | int | None) -> list[Any]:
         """Return ``column`` of up to ``NAMESAKES_MAX`` visible matching objects, newest first.
 
-        ``condition`` is SQL with one placeholder, for ``value``. The result is empty if the zone
-        has not been upgraded to support this type of object.
+        ``condition`` is SQL with one placeholder, for ``value``.
         """
         call = self._call
         kind = kinds()[noun]
-        if not call.has(kind.level):
-            return []
         visible = self._condition(noun)
         sql = (
             f"SELECT {column} FROM {kind.table} WHERE {condition}"  # noqa: S608 (constants)

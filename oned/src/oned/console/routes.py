@@ -3,14 +3,13 @@
 from base64 import b64encode
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from functools import partial
 
 from aiohttp import web
 
 from oned.api.channels.http_access import Refusal
 from oned.api.server import ApiServer
 from oned.base.errors import StorageError
-from oned.console import actions, compat, guards, outcomes, peers, submits
+from oned.console import guards, peers, submits
 from oned.console.assets import Assets
 from oned.console.cache import Cache
 from oned.console.changed_objects import Journal
@@ -67,9 +66,6 @@ class Console:
             "session/enroll": self._logins.offer_factor,
             "form": self._describe_form,
             "submit": self._submit_form,
-            "action": self._act,
-            "outcome": self._find_outcome,
-            "peer": partial(compat.answer_older_peer, api.services),
         }
         self._sign_on = None
         if (oidc := api.services.config.oidc).issuer:
@@ -82,8 +78,6 @@ class Console:
             server.add_route("/", self._answer)
             server.add_route(PATH, self._answer)
             server.peer_calls.serve(peers.READ_VIEW, self._read_for_peer)
-            ask_older_peer = partial(compat.ask_older_peer, api.forwarder)
-            server.peer_calls.add_fallback(peers.READ_VIEW, ask_older_peer)
 
     def stop(self) -> None:
         """Refuse new requests, stop background work, and close the pages, which then reconnect."""
@@ -118,7 +112,7 @@ class Console:
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
         """Apply the cross-site checks, and dispatch a request by its method and path."""
         name = request.path.removeprefix(f"{PATH}/")
-        if request.method not in {"GET", "HEAD"} and request.path != compat.PATH:
+        if request.method not in {"GET", "HEAD"}:
             guards.check_change(request)
         match request.method, name:
             case "GET" | "HEAD", "/" | "/console":
@@ -167,26 +161,6 @@ class Console:
             await catch_up(self._api)  # The page will next show the changed object.
         self._pages.budget.forgive(viewer.uid)
         return json_response(result)
-
-    async def _act(self, request: web.BaseRequest) -> web.Response:
-        """Carry out an action from a page of release 0.3, catch up, and respond with the result."""
-        viewer = await self._logins.viewer(request)
-        result = await actions.carry_out(viewer, await guards.read_json(request, actions.Action))
-        with suppress(StorageError):
-            await catch_up(self._api)  # The page will next show the changed object.
-        return json_response(result)
-
-    async def _find_outcome(self, request: web.BaseRequest) -> web.Response:
-        """Respond with whether a 0.3 page's action took effect, after its answer was lost.
-
-        Raises ``Refusal`` if this server cannot catch up with a leader.
-        """
-        viewer = await self._logins.viewer(request)
-        action = await guards.read_json(request, actions.Action)
-        if not await catch_up(self._api):
-            raise Refusal(503, failures.NO_LEADER)
-        with viewer.services.disconnects.watch(request.protocol):
-            return json_response(await viewer.charged(outcomes.find(viewer, action)))
 
     async def _read_for_peer(self, question: peers.Question, address: str) -> Json:
         """Compute a view for another server, with the rights of the ticket in the question.

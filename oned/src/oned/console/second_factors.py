@@ -93,7 +93,6 @@ class SecondFactors:
         holder = holder._replace(proof=Proof.CODE)
         # This ticket is only for the next calls: the browser never gets it.
         viewer = Viewer(self._api, str(services.tickets.issue(holder, _CALLS_SECONDS)), address)
-        viewer.call().require(ATTEMPTS.level, "A login with a second factor")
         verdict = Verdict.WRONG_CODE
         if factors.has_one(holder.user) or await self._enroll(viewer, answer):
             verdict = await self._use(viewer, answer.code)

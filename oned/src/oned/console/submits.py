@@ -32,7 +32,7 @@ for _module in iter_modules(forms.__path__, f"{forms.__name__}."):
     import_module(_module.name)
 
 _RESULT = "#result"
-"""The name of the digest in ``seen``, where older servers ignore it, and of its refusal's field."""
+"""The name of the digest in ``seen``, and of its refusal's field."""
 
 
 class Filled(Struct, forbid_unknown_fields=True):
@@ -52,7 +52,8 @@ class Submit(Filled, kw_only=True):
 
     Attributes:
         attempt: ``repeat`` if an earlier one may have worked; ``inquiry`` only asks whether it has.
-        level: the zone's level before the first attempt. It may rise during the very failover.
+        level: ignored. Pages send the zone's level, because a server of release 0.7 stores no
+            receipt without it.
     """
 
     key: Annotated[str, Meta(pattern=rf"^{receipts.KEY}\Z")]
@@ -184,11 +185,11 @@ async def _send_once(form: Form, submit: Submit) -> int:
         if submit.attempt != "first" and (answer := _earlier_answer(viewer, submit)) is not None:
             return answer  # The first attempt was committed during the checks.
         form.note_refusal(failure)
-        if submit.attempt != "first" and not _has_receipts(viewer, submit, at_master=True):
+        if submit.attempt != "first" and not _has_receipts(viewer, at_master=True):
             raise _no_receipt() from None  # The first attempt may be the cause.
         raise
     at_master = viewer.api.registry.get(call.method).at_master
-    has_receipt = _has_receipts(viewer, submit, at_master=at_master)
+    has_receipt = _has_receipts(viewer, at_master=at_master)
     if submit.attempt != "first" and not has_receipt:
         raise _no_receipt()
     if submit.attempt == "inquiry":
@@ -232,15 +233,12 @@ def _no_receipt() -> Failure:
     return Failure(Code.ACTION, text, kind=FailureKind.UNKNOWN)
 
 
-def _has_receipts(viewer: Viewer, submit: Submit, *, at_master: bool) -> bool:
-    """Return True if this submit's call leaves a receipt, so that repeating it is safe.
+def _has_receipts(viewer: Viewer, *, at_master: bool) -> bool:
+    """Return True if a submit's call leaves a receipt, so that repeating it is safe.
 
-    It leaves none if the zone's feature level at the first attempt was too low for receipts. Nor
-    does it in a federation's slave zone, if ``at_master`` says that the method runs in the master
-    zone.
+    It leaves none in a federation's slave zone, if ``at_master`` says that it runs in the master.
     """
-    is_remote = at_master and viewer.services.membership.is_slave
-    return submit.level >= receipts.RECEIPTS.level and not is_remote
+    return not (at_master and viewer.services.membership.is_slave)
 
 
 async def _checked_call(form: Form, *, is_current: bool) -> ApiCall:

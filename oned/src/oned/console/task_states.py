@@ -90,7 +90,7 @@ class TaskStates:
         if not noun or (task := TASKS.get(reader, number)) is None:
             return _UNKNOWN
         if task.subject == Subject.HOST and task.detail.startswith("{"):
-            return TaskState("done")  # Release 0.6 stored a list of VMs with each change of status.
+            return TaskState("done")  # A change of status, whose row lists the host's VMs.
         if names.of(noun, oid) is None and objects.read_body(reader, kinds()[noun], oid):
             return _UNKNOWN
         state = of_row(task)

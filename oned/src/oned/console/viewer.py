@@ -218,7 +218,6 @@ class Viewer:
         Raises:
             Failure: as a client would see it, also if the outcome is unknown.
         """
-        self.call(name).require(LOGOUTS.level, "Acting from the console")  # it needs tickets
         session = f"{self.ticket}/{key}" if key else str(self.ticket)
         body = xmlrpc.client.dumps((session, *parameters), name)
         work = self.work()

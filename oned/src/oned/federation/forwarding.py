@@ -19,7 +19,6 @@ from oned.federation.peers import Peers
 from oned.federation.slave import Slave
 from oned.model import activation
 from oned.model.access.callers import Caller
-from oned.model.calls import compat
 from oned.model.calls.call import Call
 from oned.model.calls.failures import (
     Code,
@@ -33,7 +32,7 @@ from oned.model.calls.reason_codes import ReasonCode
 from oned.model.calls.registry import Method
 from oned.model.calls.replies import received
 from oned.model.calls.values import Warned, with_warnings
-from oned.model.federation import log
+from oned.model.federation import log, membership
 from oned.model.federation.membership import Epoch
 from oned.model.federation.messages import Done, Failed, Forward, LinkError, OtherEpoch, Reply
 from oned.resources.accounts import revocations
@@ -164,7 +163,7 @@ class Forwarding:
             match reply:
                 case Done():
                     return await self._answer(reply)
-                case Failed() if _reason_code(reply) == ReasonCode.ZONE_DISABLED:
+                case Failed() if reply.reason_code == ReasonCode.ZONE_DISABLED:
                     raise _MasterDisabled(epoch)
                 case Failed():
                     failure = received(reply.code, reply.text, reply.kind, reply.attribute)
@@ -216,7 +215,8 @@ class Forwarding:
         Catching up first ensures that a revoked password or token is refused here.
 
         Raises:
-            Failure: the zone is inactive or disabled, or has not caught up in time.
+            Failure: the zone is inactive or disabled, has not caught up in time, or its master
+                needs an upgrade.
             NotLeader: this server no longer leads.
         """
         services = self._services
@@ -240,6 +240,9 @@ class Forwarding:
         epoch = services.membership.epoch
         if epoch is None or not services.membership.is_slave:
             return None
+        if epoch.level < membership.FLOOR:  # Its master may not state what a failure means.
+            reason = membership.describe_too_old(membership.members(services.database.reader))
+            raise _unavailable(epoch, reason or "it has yet to raise the federation's level")
         if slave.is_in_step:
             return epoch
         is_copying = log.replica(services.database.reader).scan is not None
@@ -324,11 +327,6 @@ class Forwarding:
         if await self._peers.wait_until(is_shown, COPY_SECONDS):
             return with_warnings(done.response, done.warnings)
         return with_warnings(done.response, (*done.warnings, _LATE))
-
-
-def _reason_code(reply: Failed) -> str:
-    """Return the reply's reason code. If an older master sent none, infer it from the text."""
-    return compat.code_of_reply(reply.text) if reply.reason_code is None else reply.reason_code
 
 
 def _unavailable(epoch: Epoch, reason: str) -> Failure:

@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import structlog
-from msgspec.structs import replace
 
 from oned.federation.peers import Peers
 from oned.model.calls.call import Call
@@ -25,7 +24,6 @@ from oned.model.federation.joining import (
     Question,
     Referral,
     Token,
-    Unsupported,
 )
 from oned.model.federation.membership import ZONES_MAX
 from oned.model.federation.messages import (
@@ -33,7 +31,6 @@ from oned.model.federation.messages import (
     Adopted,
     Failed,
     OtherEpoch,
-    Past,
 )
 from oned.resources.federation import admission, certificates, comparison, joining, settling
 from oned.transactions.changes import Changes
@@ -78,30 +75,21 @@ async def join(changes: Changes, effect: JoinFederation, ask: Ask) -> int:
     """
     token, overview = await _inquire(effect, ask)
     plan = await decided(changes, comparison.plan, overview, effect.accounts)
-    application = effect.inquiry.application
-    applicant = application.applicant
-    is_new = applicant.wants_new_id or (applicant.former and applicant.former.past is Past.NONE)
-    if overview is None and is_new:  # A master of 0.4 takes any past for a claim to an ID.
-        application = replace(application, applicant=replace(applicant, former=None))
-    admitted = await ask(token, application)
+    admitted = await ask(token, effect.inquiry.application)
     assert isinstance(admitted, Admission)
     await changes.decide(joining.join, admitted, effect.credentials, plan)
     _log.info("joined a federation", zone_id=admitted.zone_id)
     return admitted.zone_id
 
 
-async def _inquire(effect: JoinFederation, ask: Ask) -> tuple[Token, Overview | None]:
+async def _inquire(effect: JoinFederation, ask: Ask) -> tuple[Token, Overview]:
     """Send the inquiry, following referrals, and return the master's token and overview.
 
-    The returned token has the current master's fingerprint and addresses. The overview is None if
-    that master's release does not support inquiries.
+    The returned token has the current master's fingerprint and addresses.
     """
     token = effect.token
     for _ in range(ZONES_MAX):
-        try:
-            reply = await ask(token, effect.inquiry)
-        except Unsupported:
-            return token, None
+        reply = await ask(token, effect.inquiry)
         if isinstance(reply, Overview):
             return token, reply
         assert isinstance(reply, Referral)

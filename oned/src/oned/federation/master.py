@@ -28,7 +28,7 @@ from oned.model.calls.failures import (
 )
 from oned.model.calls.registry import Method, Registry
 from oned.model.calls.values import Fault, Warned
-from oned.model.federation import log
+from oned.model.federation import log, membership
 from oned.model.federation.membership import MEMBERS, Epoch, Role
 from oned.model.federation.messages import (
     Adopt,
@@ -233,7 +233,13 @@ class Master:
 
         If the slave asks for the master's role, transfer it once the slave has caught up, and hold
         shared writes briefly. Otherwise a long poll waits up to ``WAIT_SECONDS`` for a new record.
+
+        Raises ``Failure`` if the slave is too old to read the shared rows.
         """
+        if asked.level < membership.FLOOR:
+            raise action_error(
+                f"the federation has level {membership.FLOOR}: upgrade zone {zone_id}"
+            )
         services = self._services
         now = services.sources.now()
         self.slaves[zone_id] = Heard(now, asked.cursor.sequence if asked.cursor else -1)

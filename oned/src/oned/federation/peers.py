@@ -100,8 +100,7 @@ class Peers:
         """
         reader = self.services.database.reader
         if message.is_protected and not protection.is_on(reader):
-            if min(message.epoch.level, membership.supported(reader)) >= membership.PROTECTION:
-                await self.changes.decide(conversion.begin)
+            await self.changes.decide(conversion.begin)
 
     async def _send(self, zone: MemberZone, request: Request) -> Reply:
         """Send a request to ``zone``, and return the reply.

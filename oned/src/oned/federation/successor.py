@@ -17,7 +17,7 @@ _MERGE = 1
 async def announce(peers: Peers, can_write: Callable[[], bool]) -> None:
     """Publish this zone's new ENDPOINT, if one is pending, as soon as ``can_write`` is true.
 
-    It calls ``one.zone.update``, which is idempotent and which masters of every release support.
+    It calls ``one.zone.update``, which is idempotent.
     Then it clears the pending value.
     """
     changes = peers.changes

@@ -37,13 +37,13 @@ class Rival:
     """Another voter, as a possible successor.
 
     Attributes:
-        findings: its impairments, or None if its fitness is unknown.
+        findings: its impairments.
         is_ready: it has caught up, answers, and has contact with a majority.
         troubled_at: when it was last impaired, or failed to take over.
     """
 
     server_id: ServerId
-    findings: Sequence[Finding] | None
+    findings: Sequence[Finding]
     is_ready: bool = True
     uptime: float = WARM_UP_SECONDS
     troubled_at: float = NOT_YET
@@ -111,9 +111,7 @@ def choose(situation: Situation) -> Choice:
     fitter = [
         rival
         for rival in situation.rivals
-        if rival.findings is not None
-        and rival.uptime >= WARM_UP_SECONDS
-        and is_fitter(rival.findings, own)
+        if rival.uptime >= WARM_UP_SECONDS and is_fitter(rival.findings, own)
     ]
     since = {rival.server_id: situation.fitter_since.get(rival.server_id, now) for rival in fitter}
     if not fitter:
@@ -153,13 +151,13 @@ def is_fitter(these: Iterable[Finding], those: Iterable[Finding]) -> bool:
 
 
 def rank(rival: Rival) -> tuple[int, int]:
-    """Return a sort key that puts fit rivals first, then those of unknown fitness, then the rest.
+    """Return a sort key: fit rivals first, then those that have just started, then the rest.
 
-    A rival without impairments counts as unknown until it has run for ``WARM_UP_SECONDS``. Impaired
+    A rival without impairments counts as fit once it has run for ``WARM_UP_SECONDS``. Impaired
     rivals are ordered by their worst severity, and then by their number of impairments.
     """
-    impairments = impairing(rival.findings or ())
-    if not impairments and (rival.findings is None or rival.uptime < WARM_UP_SECONDS):
+    impairments = impairing(rival.findings)
+    if not impairments and rival.uptime < WARM_UP_SECONDS:
         return Severity.NOTICE, 1
     return _worst(impairments), len(impairments)
 
@@ -167,10 +165,10 @@ def rank(rival: Rival) -> tuple[int, int]:
 def campaigns_last(findings: Sequence[Finding], rivals: Iterable[Rival]) -> bool:
     """Return True if a server with ``findings`` should let a rival start an election first.
 
-    It should if it is impaired, and a ready rival is fitter or of unknown fitness.
+    It should if it is impaired, and a ready rival is fitter.
     """
     return bool(impairing(findings)) and any(
-        it.findings is None or is_fitter(it.findings, findings) for it in rivals if it.is_ready
+        is_fitter(it.findings, findings) for it in rivals if it.is_ready
     )
 
 

@@ -101,7 +101,6 @@ class ZoneClock:
         self._wall = machine.wall
         self._asleep = machine.asleep
         self._voters: Collection[str] = ()
-        self._mute: Collection[str] = ()
         self._readings: dict[str, _Reading] = {}
         now = self._now()
         self._slept = self._asleep()
@@ -142,16 +141,14 @@ class ZoneClock:
         self._judge()
         return not (self._belief.is_held or self._dissenters() or self._awaits_peers())
 
-    def tick(self, voters: Collection[str], mute: Collection[str] = ()) -> None:
+    def tick(self, voters: Collection[str]) -> None:
         """Store the current voters, update the belief, and save it if due. Call it once a second.
 
         Args:
             voters: the voters' names. A solo server passes its own, and one that has yet to join
                 passes none.
-            mute: the voters that are connected, but whose release does not report its time.
         """
         self._voters = voters
-        self._mute = mute
         self._judge()
         has_moved = math.dist(self._saved, (self._own, self._belief.base)) > TOLERANCE_SECONDS
         if has_moved or self._now() >= self._save_at:
@@ -164,7 +161,7 @@ class ZoneClock:
             name: the peer's name.
             wall: the time that the peer's clock shows now.
             error: the uncertainty of ``wall`` in seconds, which is the report's time in transit.
-            memory: the peer's belief, or None from release 0.5.
+            memory: the peer's belief, if it has sent one.
         """
         if not math.isfinite(wall):
             return
@@ -377,11 +374,8 @@ class ZoneClock:
         return not self._is_confirmed and bool(self._voters) and not self._hears_majority()
 
     def _hears_majority(self) -> bool:
-        """Return True if there are recent clock readings from a majority of the voters.
-
-        Connected voters whose release does not report its time count too.
-        """
-        return 2 * len({*self._of_voters(), *self._mute}) > len(self._voters)
+        """Return True if there are recent clock readings from a majority of the voters."""
+        return 2 * len(self._of_voters()) > len(self._voters)
 
     def _is_backed(self) -> bool:
         """Return True if a majority is in contact, and no voter disputes an unconfirmed time."""

@@ -104,7 +104,7 @@ class View:
         misses: the leader, if that has the address but does not answer.
         has_worked: it has had an answer from a leader, or has given one, since it started.
         is_failing: it leads, and the address does not work although no cause can be seen.
-        listens: its API would listen on the address. Releases before 0.7 do not say.
+        listens: its API would listen on the address; None if that is not known.
         port: where it calls the API, if it leads and has the address.
         connects: the leader, if that accepts its connections at the address.
         cannot_connect: the leader, if that does not.

@@ -14,8 +14,6 @@ from oned.fitness.problems import Concern
 class State(StrEnum):
     FIT = "fit"
     IMPAIRED = "impaired"
-    UNKNOWN = "unknown"
-    """It is connected, but its release reports no fitness."""
     UNREACHABLE = "unreachable"
 
 
@@ -46,7 +44,7 @@ class Server:
         problems: what it reports beside its impairments, of itself or of the zone.
         auto_transfer: false if it is known to have automatic transfers turned off.
         hears: the servers with which it has contact, if that is known.
-        can_write: whether its disk takes votes and entries. Releases before 0.7 do not say.
+        can_write: whether its disk takes votes and entries, if that is known.
     """
 
     id: int

@@ -41,8 +41,7 @@ def gather(*views: Overview) -> list[Concern]:
         concerns += own if leader in (None, server) else map(_of_follower, own)
         concerns += [concern for concern in server.problems if concern.server]
     concerns += [*of_leadership(zone, views), *of_quorum(zone), *_of_zone(zone)]
-    # A view of a release before 0.7 does not say how it is installed.
-    installation = next((view for view in views if view.installation.platform), zone).installation
+    installation = zone.installation
     fitted = (
         replace(
             concern, remedy=remedies.fit(concern.name, concern.remedy, installation, concern.server)
@@ -90,30 +89,19 @@ def combine(views: Sequence[Overview]) -> Overview:
         for server in view.servers
         if server.name == view.server
     }
-    # A view of release 0.5 has no problems but impairments.
-    known = {
-        server.name: server.problems
-        for view in reversed(views)
-        for server in view.servers
-        if server.problems
-    }
 
     def completed(server: Server) -> Server:
-        """Return ``server`` with the problems from its own view, or else from another view.
+        """Return ``server`` with the problems from its own view, if it has given one.
 
-        An unreachable server is completed only from its own view, which then also supplies its
-        impairments and contacts.
+        For an unreachable server, that view also supplies its impairments and contacts.
         """
-        itself = own.get(server.name)
+        if (itself := own.get(server.name)) is None:
+            return server
         if server.state is not State.UNREACHABLE:
-            return replace(
-                server, problems=itself.problems if itself else known.get(server.name, ())
-            )
-        if itself and _has(itself, DATABASE.name) and not _can_write(itself):
+            return replace(server, problems=itself.problems)
+        if _has(itself, DATABASE.name) and not _can_write(itself):
             return replace(itself, voter=server.voter, leads=False, hears=None)
-        if itself:
-            return replace(itself, voter=server.voter, leads=server.leads, state=server.state)
-        return server
+        return replace(itself, voter=server.voter, leads=server.leads, state=server.state)
 
     servers = tuple(map(completed, views[0].servers))
     return replace(views[0], servers=servers)
@@ -143,7 +131,7 @@ def of_membership(server: Server, *, runs: bool = False) -> Iterator[Concern]:
 
 
 def of_fitness(server: Server) -> Iterator[Concern]:
-    """Yield a concern for each impairment of a server, and one if its fitness is unknown."""
+    """Yield a concern for each impairment of a server."""
     name = server.name
     for impairment in server.impairments:
         yield Concern(
@@ -153,9 +141,6 @@ def of_fitness(server: Server) -> Iterator[Concern]:
             f"{name} {impairment.detail}",
             impairment.remedy,
         )
-    if server.state is State.UNKNOWN:
-        text = f"{name} runs a release that reports no fitness, and gets no automatic transfer"
-        yield problems.UNKNOWN.concern(text, server=name)
 
 
 def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern]:
@@ -257,7 +242,7 @@ def _of_succession(leader: Server, others: Collection[Server], needed: int) -> I
 
 def _can_write(server: Server) -> bool:
     """Return False if a server is known to be unable to store a vote or an entry."""
-    return not _has(server, DATABASE.name) if server.can_write is None else server.can_write
+    return server.can_write is not False
 
 
 def _is_heard(server: Server, zone: Overview) -> bool:

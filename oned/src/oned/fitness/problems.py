@@ -221,14 +221,6 @@ LEARNER = Problem(
     runbook="OneZoneLearnerNotPromoted",
 )
 
-UNKNOWN = Problem(
-    "unknown",
-    Severity.NOTICE,
-    Subject.SERVER,
-    "Its release reports no fitness",
-    "Finish the upgrade.",
-    failover=True,
-)
 
 MYSQL_BEHIND = Problem(
     "mysql_behind",

@@ -1,8 +1,8 @@
 """Merges what a zone lacks of the production profile into the one notice ``not_production``.
 
-Servers report each *lack* as a problem of its own, as release 0.6 does for two of them, with the
-step that fits their installation as its remedy. So the lists of servers that differ, or run
-different releases, are merged like any other, and each lack keeps its series in ``oned_problem``.
+Servers report each *lack* as a problem of its own, with the step that fits their installation as
+its remedy. So the lists of servers that differ are merged like any other, and each lack keeps its
+series in ``oned_problem``.
 """
 
 from collections.abc import Sequence

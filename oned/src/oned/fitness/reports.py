@@ -33,7 +33,7 @@ class Timing:
         wall: the sender's own wall clock.
         echo: ``sent`` of the last report from the receiver, if there was one.
         held: the seconds since that report arrived.
-        belief: the sender's estimate of the zone's time. Release 0.5 does not send it.
+        belief: the sender's estimate of the zone's time.
     """
 
     sent: float
@@ -54,9 +54,9 @@ class FitnessReport:
         leads: whether it is the leader. A peer whose database has failed cannot learn that
             from Raft.
         stays: why it still leads although it is impaired; else empty.
-        problems: what it has found beside impairments. Release 0.5 ignores this field.
+        problems: what it has found beside impairments.
         auto_transfer: its ``RAFT/AUTO_TRANSFER``.
-        can_write: whether its disk takes votes and entries. Releases before 0.7 do not say.
+        can_write: whether its disk takes votes and entries.
     """
 
     timing: Timing
@@ -68,5 +68,5 @@ class FitnessReport:
     stays: str = ""
     problems: tuple[Concern, ...] = ()
     auto_transfer: bool = True
-    leads: bool | None = None
-    can_write: bool | None = None
+    leads: bool = False
+    can_write: bool = True

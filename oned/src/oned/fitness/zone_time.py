@@ -41,7 +41,7 @@ _STOP_HALF_LIFE_SECONDS = 300
 class Memory:
     """A ``Belief`` in seconds since the epoch, for peers and for the server's next process.
 
-    Release 0.5 has only the first four fields. ``Belief`` describes the others.
+    A saved one may have only the first four fields. ``Belief`` describes the others.
 
     Attributes:
         own: what the server's clock showed.

@@ -14,7 +14,7 @@ from oned.base.errors import OnedError
 from oned.node.connections import Connections, is_bound
 from oned.node.replica import Replica
 from oned.node.transport.call_streams import CALLS_MAX, MESSAGE_BYTES, CallStream, MessageId
-from oned.node.transport.codec import CALLS, CallAck, CallCancel, CallChunk
+from oned.node.transport.codec import CallAck, CallCancel, CallChunk
 from oned.node.transport.links import Link
 
 DATA_BYTES = MESSAGE_BYTES - 1
@@ -74,11 +74,6 @@ class CallChannel:
         self._tasks = Supervisor()
         self.answer: Callable[[bytes], Awaitable[bytes]] | None = None
 
-    def lacks_support(self, name: str) -> bool:
-        """Return True if this peer is connected, and runs a release that cannot read calls."""
-        link = self._connections.link(name)
-        return link is not None and not link.supports(CALLS)
-
     async def call(
         self,
         name: str,
@@ -102,7 +97,7 @@ class CallChannel:
             NotRun, NoReply: there is no reply.
         """
         link = self._connections.link(name)
-        if link is None or not (link.supports(CALLS) and self._is_member(link)):
+        if link is None or not self._is_member(link):
             raise NotRun("cannot be reached")
         calls = self._calls_of(link)
         if len(calls.replies) >= CALLS_MAX:

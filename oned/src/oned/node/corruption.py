@@ -26,7 +26,7 @@ from oned.node.database_jobs import DatabaseJobs
 from oned.node.digests import Judgement, judge
 from oned.node.replica import Replica
 from oned.node.steps import Steps
-from oned.node.transport.codec import DIGESTS, DigestReply, DigestRequest, DigestVerdict
+from oned.node.transport.codec import DigestReply, DigestRequest, DigestVerdict
 from oned.node.transport.links import Link
 from oned.raft.types import NO_SERVER, Index, ServerId
 from oned.raft.writes import Write
@@ -322,7 +322,7 @@ class CorruptionCheck:
                 for member in core.configuration.members
                 if member.voter
                 if (link := self._connections.link(member.name)) is not None
-                if link.supports(DIGESTS) and is_bound(link, member)
+                if is_bound(link, member)
             }
             index = Index(core.log.last_index + margin)
             number = self._round.number + 1
@@ -373,8 +373,8 @@ class CorruptionCheck:
         self._send(DigestVerdict(self._replica.core.term, NO_SERVER, text))
 
     def _send(self, verdict: DigestVerdict) -> None:
-        """Send a verdict to every connected member that supports digests."""
+        """Send a verdict to every connected member."""
         for member in self._replica.core.configuration.members:
             link = self._connections.link(member.name)
-            if link is not None and link.supports(DIGESTS):
+            if link is not None:
                 link.send(verdict)

@@ -152,6 +152,8 @@ class PeerHandler:
         hello = self._admission.check(link)
         # Only once: an open connection must be able to deliver the entry that changes an address.
         if not link.is_located:
+            if not set(hello.supports) >= codec.REQUIRED:
+                raise Untold(f"{link.name} runs a release that is too old: stop it, and upgrade it")
             level = self._replica.store.state.level
             if link.is_incoming and levels.supported(hello.supports) < level:
                 # A copy from before an upgrade does not fence itself. A member is dialled anyway.

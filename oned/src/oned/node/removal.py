@@ -38,7 +38,7 @@ class Removal:
         self._lineage = lineage
         self._name = name
         self._changed = changed
-        # Use a file, because a server that is downgraded refuses unknown rows in ``raft_state``.
+        # Use a file, because ``raft_state`` is a stored format, which admits no further rows.
         self._path = replica.store.path.with_name(f"{replica.store.path.name}.removed")
         self._index = 0
         self._database = ""

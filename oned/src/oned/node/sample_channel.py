@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from oned.node.connections import Connections
 from oned.node.replica import Replica
-from oned.node.transport.codec import SAMPLES, SampleData
+from oned.node.transport.codec import SampleData
 from oned.node.transport.links import Link
 
 BACKLOG_BYTES = 2**20
@@ -26,21 +26,21 @@ class SampleChannel:
     def peers(self) -> list[str]:
         """Return the names of the connected members that exchange samples."""
         return sorted(
-            {link.name for link in self._connections.greeted() if self._exchanges_samples(link)}
+            {link.name for link in self._connections.greeted() if self._is_accepted(link)}
         )
 
     def send(self, name: str, data: bytes) -> None:
         """Send samples to the member ``name``; drop them if it is unavailable or backlogged."""
         link = self._connections.link(name)
-        if link is not None and self._exchanges_samples(link) and link.queued_bytes < BACKLOG_BYTES:
+        if link is not None and self._is_accepted(link) and link.queued_bytes < BACKLOG_BYTES:
             link.send(SampleData(data))
 
     def received(self, link: Link, frame: SampleData) -> None:
-        """Pass a frame's data to ``deliver``, if its sender is a member that exchanges samples."""
-        if self._exchanges_samples(link):
+        """Pass a frame's data to ``deliver``, if its sender is an accepted member."""
+        if self._is_accepted(link):
             self.deliver(link.name, frame.data)
 
-    def _exchanges_samples(self, link: Link) -> bool:
-        """Return True if the peer is a member that supports samples, and is not refused."""
+    def _is_accepted(self, link: Link) -> bool:
+        """Return True if the peer is a member, and is not refused."""
         is_member = self._replica.core.configuration.named(link.name) is not None
-        return is_member and not link.refused and link.supports(SAMPLES)
+        return is_member and not link.refused

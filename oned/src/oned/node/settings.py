@@ -8,7 +8,7 @@ from oned.config import Config
 from oned.model.tables.entry import Stamp
 from oned.model.tables.row_changes import RowChange
 from oned.raft.timing import Options
-from oned.raft.types import Configuration, ServerId, Term
+from oned.raft.types import Configuration, Term
 from oned.resources.catalogue import LATEST
 
 
@@ -21,8 +21,6 @@ class Settings:
     limit_purge: int
     purge_interval: float
     solo: bool
-    fixed_id: ServerId | None
-    """Unused, because a server takes the ID that its leader assigns. Earlier releases need it."""
     name: str
     latest_level: int = LATEST
     """The highest level that this server supports. Only simulated servers use a lower one."""

@@ -8,7 +8,7 @@ Begin with ``daemon``, which runs the process, and ``assembly``, which wires its
   ``credential_key``, ``allocator`` and ``cloud_assembly``
 - Shutdown and fencing: ``stopping`` and ``fence_file``
 - Rebuilds: ``forced_bootstrap``, ``restoring``, ``lost_changes`` and ``survivors``
-- Copied or rolled-back data: ``copy_detection``, ``original_probe``, ``compat`` and ``reverts``
+- Copied or rolled-back data: ``copy_detection``, ``original_probe`` and ``reverts``
 - ``enrolment`` joins servers and renews certificates, and ``moves`` changes their addresses
 - ``installation`` checks a new server's machine, and fits oned.conf to it
 - ``archiver`` writes the log's archive, and ``standby`` replays another zone's

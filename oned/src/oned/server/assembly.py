@@ -142,7 +142,6 @@ def node_settings(config: Config, environment: Environment) -> Settings:
         purge_interval=raft.log_purge_timeout_seconds,
         digest_pass_seconds=raft.corruption_check_seconds,
         solo=config.federation.solo,
-        fixed_id=None,
         name=environment.server_name,
         installation=installation_of(config, environment),
         config=config,

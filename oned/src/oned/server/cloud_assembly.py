@@ -76,9 +76,8 @@ def build(
 
 def _stored_keys(services: TransactionServices) -> StoredKeys:
     """Return a function that gives the zone's host keys, and reads them only after a change."""
-    table = ssh_keys.HOST_KEYS
-    keys = Followed(services.database, table.name, ssh_keys.read_all)
-    return lambda: keys.value if services.level >= table.level else None
+    keys = Followed(services.database, ssh_keys.HOST_KEYS.name, ssh_keys.read_all)
+    return lambda: keys.value
 
 
 def build_revert_check(

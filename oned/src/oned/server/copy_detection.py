@@ -21,9 +21,8 @@ from oned.config import Config
 from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.audit import histories as audit
-from oned.model.tables import levels, zone_history
+from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
-from oned.model.tables.levels import Level
 from oned.resources.zone.restores import baseline, copies
 from oned.server import restoring
 from oned.storage import backup
@@ -81,8 +80,7 @@ def _mark(store: Store, config: Config, *, solo: bool, is_whole: bool) -> None:
     # A member keeps its history: a new one would stop the servers that have joined its zone since.
     history = [zone_history.rebuilt(store, now, SYSTEM.token)] if solo else []
     outcome = restoring.Outcome()
-    may_have_moved = is_whole and levels.of(store) >= Level.MAINTENANCE
-    if may_have_moved and (move := restoring.note_move(store, config, outcome)) is not None:
+    if is_whole and (move := restoring.note_move(store, config, outcome)) is not None:
         stamp = baseline.stamp_of(store, store.state.applied)
         statements = (*copies.marked(store, moved_from=stamp), *move.statements)
     else:

@@ -118,7 +118,7 @@ class Held:
 
 
 def requested(environ: Mapping[str, str]) -> str:
-    """Return ``ONED_REBUILD``, or its alias ``ONED_FOUNDING``, which pod templates use."""
+    """Return ``ONED_REBUILD``, which the pods of release 0.7's operator call ``ONED_FOUNDING``."""
     return environ.get("ONED_REBUILD") or environ.get("ONED_FOUNDING", "")
 
 

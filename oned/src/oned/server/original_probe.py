@@ -5,6 +5,7 @@ original's addresses may belong to anyone by now.
 """
 
 import asyncio
+import xmlrpc.client
 from contextlib import suppress
 
 import aiohttp
@@ -19,7 +20,6 @@ from oned.model.tables import zone_history
 from oned.node import Node
 from oned.raft.types import NO_SERVER
 from oned.resources.zone.restores.original import Answer
-from oned.server import compat
 
 PATH = "/history"
 
@@ -29,6 +29,10 @@ ELECTION_SECONDS = 5.0
 
 _AGAIN_SECONDS = 0.5
 _BYTES_MAX = 64 * 1024
+
+_ANONYMOUS_CALL = xmlrpc.client.dumps(("",), "one.zone.raftstatus")
+_REFUSED_LOGIN = b"be authenticated, aborting call"
+"""Part of OpenNebula's answer to that call. Only a server with a zone looks up the user."""
 
 
 async def answer(
@@ -70,7 +74,8 @@ async def ask(endpoint: str) -> Answer | None:
 async def _ask_once(endpoint: str) -> Answer | None:
     """Request ``/history`` once, and return the answer, or None if there is no valid one.
 
-    For releases that lack the route, fall back to an anonymous XML-RPC call.
+    A live original may not give that answer, as behind a proxy that passes only XML-RPC on. So an
+    endpoint that refuses an anonymous call as a zone does counts as alive, with no known history.
     """
     with suppress(aiohttp.ClientError, OSError, ValueError):
         # A copy need not have the original's CA, and a false answer only keeps it inactive.
@@ -83,7 +88,8 @@ async def _ask_once(endpoint: str) -> Answer | None:
             with suppress(msgspec.MsgspecError):
                 body = await _body(session, "GET", url.with_path(PATH))
                 return msgspec.json.decode(body, type=Answer)
-            return compat.read_refusal(await _body(session, "POST", url, compat.ANONYMOUS_CALL))
+            if _REFUSED_LOGIN in await _body(session, "POST", url, _ANONYMOUS_CALL):
+                return Answer(history=None, has_leader=True)
     return None
 
 

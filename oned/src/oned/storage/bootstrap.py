@@ -260,7 +260,7 @@ def _with_password(
     user.driver = "core"
     user.enabled = True
     is_unchanged = passwords.matches(user.password, password)
-    if not is_unchanged and membership.has_level(reader, membership.RECOVERY):
+    if not is_unchanged:
         user.stamp = token(8)
     digest = stored_password("core", password)
     if not protection.is_on(reader):

@@ -13,11 +13,9 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 from cryptography import x509
 
-from lab import history
 from lab.processes import free_ports, wait_until
 from lab.zonelab.installation import Machine
 from oned.net import pki, tls
-from oned.server.enrolment import hook_scripts
 from tests.oned.server.enrolment.conftest import wait_until_ready  # type: ignore[import-not-found]
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
@@ -83,29 +81,6 @@ def test_machine_joins_once_and_renews_its_certificate(zone):
         wait_for_ca(zone)
         code, output = joining.run(*renew)
     assert (code, "server-1 is no member of this zone" in output) == (1, True), output
-
-
-@pytest.mark.skipif(not history.is_available(), reason="needs the commits of the releases")
-@pytest.mark.parametrize("former", ["the CA", "the new machine"])
-def test_a_join_works_between_this_release_and_the_last(zone, tmp_path, former):
-    history.extract(history.RELEASES["0.4"], tmp_path, "oned/src")
-    script = zone.first.var / "remotes/hooks/largest"
-    script.parent.mkdir(parents=True)
-    script.write_bytes(bytes(hook_scripts.JOIN_BYTES))
-    token, joining = zone.invite("server-1"), zone.machine("server-1")
-    place = zone.place
-    old = zone.first if former == "the CA" else joining
-    old.environment["PYTHONPATH"] = str(tmp_path / "oned" / "src")
-    assert "0.4.0" in old.run("oned", "--version")[1]
-    if old is zone.first:
-        (port,) = free_ports(1)
-        old.serve("pki", "serve", "--port", port)
-        wait_until(lambda: f'"port": {port}' in (old.home / "log").read_text(), "the CA", 60)
-        place = f"127.0.0.1:{port}"
-    code, output = joining.run("oned", "join", "--no-start", place, given=f"{token}\n")
-    assert (code, "This machine is server-1" in output) == (0, True), output
-    assert ("onezone serversync" in output) == (old is zone.first)
-    assert joining.run("oned", "check")[0] == 0
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root reads what another user cannot")

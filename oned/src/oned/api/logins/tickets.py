@@ -18,7 +18,6 @@ has passed.
 import hmac
 import json
 import re
-from collections.abc import Callable
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -91,15 +90,9 @@ class Holder(NamedTuple):
 
 
 class Tickets:
-    """Issues and checks tickets. One for each server.
+    """Issues and checks tickets. One for each server."""
 
-    ``may_sign_twice`` returns True once all servers accept a ticket with a second signature.
-    """
-
-    def __init__(
-        self, vault: Vault, sources: Sources, may_sign_twice: Callable[[], bool] = lambda: False
-    ) -> None:
-        self._may_sign_twice = may_sign_twice
+    def __init__(self, vault: Vault, sources: Sources) -> None:
         self._vault = vault
         self._sources = sources
         self._ended: FIFOCache[str, None] = FIFOCache(ENDED_MAX)
@@ -122,7 +115,7 @@ class Tickets:
             expires = min(expires, token.expires)
         ticket = Ticket(holder.user.oid, f"{began or now:010}-{self._sources.token(8)}", expires)
         signature = _sign(cipher, ticket, holder, holder.user.password)
-        if password_hashes.has_digest(holder.user) and self._may_sign_twice():
+        if password_hashes.has_digest(holder.user):
             signature += _sign(cipher, ticket, holder, None)
         return ticket._replace(signature=signature)
 
@@ -177,6 +170,6 @@ def _sign(cipher: AttributeCipher, ticket: Ticket, holder: Holder, password: str
     user, token, proof = holder
     facts = (proof.value, *ticket[:3], user.name, user.driver, password)
     records = (user.stamp, token.serial if token else "")
-    # Without records, the signature is that of earlier releases.
+    # Every server of a zone must compute the same text, so empty records stay left out.
     signed_records = records if any(records) else ()
     return cipher.sign(json.dumps([*facts, token and token.token, *signed_records]))

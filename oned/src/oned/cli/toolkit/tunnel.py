@@ -41,7 +41,7 @@ async def connect(client: Client, path: str) -> AsyncIterator[Socket]:
             reason = unquote(error.headers.get(TUNNEL_ERROR_HEADER, "")) if error.headers else ""
             raise ClientError(
                 reason
-                or f"{client.endpoint} answered {error.status}: it runs a release without tunnels,"
+                or f"{client.endpoint} answered {error.status}: it is no server of OneZone,"
                 " or a proxy does not pass WebSockets on"
             ) from None
         except (aiohttp.ClientError, OSError, ValueError) as error:

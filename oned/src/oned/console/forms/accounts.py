@@ -10,23 +10,19 @@ from typing import Any, ClassVar
 
 from oned.api.logins.login_queue import TooManyGuesses
 from oned.base.advice import Advice, here
-from oned.base.constants import GROUP_VIEWS
 from oned.console.forms import user_schedules
-from oned.console.forms.base import ApiCall, Form, Send
+from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of
-from oned.console.viewer import catch_up
 from oned.console.views.account import belongings, counted
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import quotas, services
-from oned.model.accounts.groups import Group
 from oned.model.accounts.users import CORE_DRIVER, User
 from oned.model.calls import wording
 from oned.model.calls.failures import action_error
 from oned.model.common.verbs import APPEND
 from oned.resources.accounts.credential_rules import require_lasting_session
-from oned.resources.accounts.groups import creation_rule
 from oned.resources.usage.accounting import showback
 from oned.template import Template, Vector, ssh_keys, types
 
@@ -223,23 +219,6 @@ class NewGroup(Form):
     def call(self) -> ApiCall:
         """Build the call that creates the group, with its default ACL rule and views."""
         return ApiCall("one.group.allocate", self.values["NAME"], True)
-
-    async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Give the new group, whose ID is ``answer``, its default ACL rule and Sunstone views.
-
-        This is needed only if a server of an older release created the group, and left its template
-        empty. Does nothing if the template has content. Always returns [].
-        """
-        await catch_up(self.viewer.api)
-        call = self.viewer.call()
-        rule = creation_rule(answer)
-        if (group := call.peek(Group, answer)) and group.template.count():
-            return []
-        if not call.rules.equal_to(rule):
-            numbers = rule.user, rule.resource, rule.rights, rule.zone
-            await send(ApiCall("one.acl.addrule", *[f"{int(it):x}" for it in numbers]))
-        await send(ApiCall("one.group.update", answer, GROUP_VIEWS, APPEND))
-        return []
 
 
 class _OfMember(Form):

@@ -17,7 +17,6 @@ from oned.model.calls.failures import Failure, action_error, from_template
 from oned.model.common.lists import ALL, FROM_START, TO_END
 from oned.model.pools import objects
 from oned.model.pools.objects import Kind
-from oned.model.tables.levels import Level
 from oned.resources.images.model import Image
 from oned.resources.markets.model import App, AppState, AppType
 from oned.resources.templates.vm_templates import VmTemplate
@@ -128,10 +127,7 @@ class Import(Form):
         images = list(self._images().values())
         wanted = [(Image.KIND, it.get("NAME")) for it in images]
         if self._content.template is not None:
-            call = self.viewer.call()
-            # Below this level, the leader does not check restricted attributes by their author.
-            call.require(Level.SAFEGUARDS, "Importing an app's template in the console")
-            call.authorize(access.create(VmTemplate.KIND))
+            self.viewer.call().authorize(access.create(VmTemplate.KIND))
             wanted.append((VmTemplate.KIND, self.values["NAME"]))
         for kind, name in wanted:
             if self._own(kind, name) is not None:

@@ -73,7 +73,6 @@ class _ChoosesVms(Form):
 
     async def load(self) -> None:
         """Load the job, and the VMs that would join it."""
-        self.viewer.call().require(BackupJob.KIND.level, "A backup job")
         self.job = await self._load_job()
         visible = await Names(self.viewer).visible("vm", self._new_ids())
         self.joining = await backup_facts.of_vms(self.viewer, sorted(visible))

@@ -27,7 +27,7 @@ from oned.model.common.verbs import APPEND
 from oned.resources.networks import drivers, filtering, holders, ranges
 from oned.resources.networks.attributes import EXPLICIT_ACCESS, NETWORK
 from oned.resources.networks.lease_rows import StoredLeases
-from oned.resources.networks.model import CLOSED, Network
+from oned.resources.networks.model import Network
 from oned.template import Template, Vector, types
 
 _GROUPS = "SECURITY_GROUPS"
@@ -226,8 +226,7 @@ class NewNetwork(_WithRange):
             label = f"{driver.uplink.upper()} ID"
             yield Field(driver.uplink_id, label, drivers.ID, hint="Empty: a free one.")
         yield cluster_field(self)
-        if self.viewer.call().has(CLOSED.level):
-            yield _group_field(self.viewer)
+        yield _group_field(self.viewer)
         yield from self.range_fields("Addresses")
         yield replace(_DNS, section="Addresses")
 

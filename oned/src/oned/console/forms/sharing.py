@@ -21,7 +21,7 @@ from oned.model.common.verbs import APPEND
 from oned.model.pools.objects import PoolObject
 from oned.resources.images.model import Image
 from oned.resources.networks.attributes import EXPLICIT_ACCESS
-from oned.resources.networks.model import CLOSED, Network
+from oned.resources.networks.model import Network
 from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vmgroups.model import VmGroup
@@ -79,13 +79,8 @@ class _Share(Form):
 
     @cached_property
     def _can_close(self) -> bool:
-        """Whether the object is a network that can be closed.
-
-        A network reserved from another cannot be, nor any in a zone that does not support closing
-        yet.
-        """
-        is_plain_network = isinstance(self._target, Network) and not self._target.is_reservation
-        return is_plain_network and self.viewer.call().has(CLOSED.level)
+        """Whether the object is a network that can be closed, which a reservation cannot."""
+        return isinstance(self._target, Network) and not self._target.is_reservation
 
     def _admitted_by_rules(self, *, is_private: bool) -> set[int]:
         """Return the selectors that could use the object through ACL rules, ignoring its

@@ -20,8 +20,6 @@ async def describe(viewer: Viewer, uid: int) -> list[str]:
 
     Objects that the viewer may not see are left out.
     """
-    if not viewer.call().has(SCHEDULES.level):
-        return []
     of_jobs = await _pending(viewer, JOB_SCHEDULES, BackupJob.KIND.table, uid)
     of_vms = await _pending(viewer, SCHEDULES, Vm.KIND.table, uid)
     backups = [action for action in of_vms if action.action == BACKUP]

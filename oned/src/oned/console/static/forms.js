@@ -21,17 +21,14 @@ const ANSWER_MS = 15000;
 /** After this long nothing is sent again: nobody expects a VM to stop minutes after the click. */
 const RESEND_MS = 30000;
 const INQUIRY_MS = 600000;
-/** Below this zone level, a server may be too old to take `seen`, so only the page compares. */
-const SEEN_LEVEL = 6;
 /** The name in `seen` for the digest of the shown result. The server blames this field if the result is another now. */
 const RESULT = "#result";
 const RESULT_CHANGED = { field: RESULT, text: "The result changed while the form was open, so nothing was done. Check it, and submit again." };
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const filled = ({ form, id, ids, item, values = {}, seen }) => ({
-  form, id, ids, item,
+  form, id, ids, item, seen,
   values: Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)])),
-  seen: live.level >= SEEN_LEVEL ? seen : undefined,
 });
 
 /** Resolves to a form's title, fields, warning, notes and quotas, and its refusal if it has one. It gives up once `isWanted()` is false. */
@@ -41,18 +38,18 @@ export async function describe(target, isWanted = () => true) {
 }
 
 /**
- * Carry out a form, also across a failover. Resolves to { ok, id, notes, key, level } or { error, field, is_unknown }.
+ * Carry out a form, also across a failover. Resolves to { ok, id, notes, key } or { error, field, is_unknown }.
  * `waiting(text)` is told why it takes longer.
  */
 export async function submit(target, waiting = () => {}) {
   const random = [...crypto.getRandomValues(new Uint8Array(8))].map((it) => it.toString(16).padStart(2, "0")).join("");
-  const [key, level, started] = [`${live.now()}-${random}`, live.level, Date.now()];
+  const [key, started] = [`${live.now()}-${random}`, Date.now()];
   let mayBeDone = false;
   for (;;) {
     const elapsed = Date.now() - started;
     const attempt = !mayBeDone ? "first" : elapsed < RESEND_MS ? "repeat" : "inquiry";
-    const answer = await request("POST", "submit", { ...filled(target), key, level, attempt }, target.answerMs ?? ANSWER_MS);
-    if (answer.ok && !answer.error) return { ...answer, key, level };
+    const answer = await request("POST", "submit", { ...filled(target), key, level: live.level, attempt }, target.answerMs ?? ANSWER_MS);
+    if (answer.ok && !answer.error) return { ...answer, key };
     const canRetry = answer.can_retry || isUnreachable(answer);
     if (!canRetry) return { ...answer, ok: false, is_unknown: answer.is_unknown || (mayBeDone && !answer.ok) };
     mayBeDone ||= answer.is_unknown || answer.status === 0;
@@ -239,7 +236,7 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     const wasHarmless = !shown.warning;
     const read = { question: answered, digest: shown.digest };
     // The last change may bring other fields, or a warning to read first.
-    if (isOutdated || previewError || ((seen.size || shown.digest) && live.level < SEEN_LEVEL)) refresh();
+    if (isOutdated || previewError) refresh();
     await refreshing;
     const isUnseen = await hasResultChanged(read.question, read.digest);
     if (isUnseen) refusal = RESULT_CHANGED;

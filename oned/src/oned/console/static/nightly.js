@@ -7,15 +7,8 @@ import { formButton } from "./forms.js";
 import { badge, link, muted, named } from "./widgets.js";
 
 /**
- * @typedef {{live: {level: number}}} Page
  * @typedef {{id: number, job: number, visible_job?: {name: string, next_run: number | null} | null, next_own?: number | null, obstacle?: string}} Plan
  */
-
-/** Below this zone level, a server may lack the views and forms of backup jobs. */
-const JOBS_LEVEL = 7;
-
-/** @param {Page} page */
-export const hasJobs = (page) => page.live.level >= JOBS_LEVEL;
 
 /** The proposed answer for a new schedule: at night where the user is. */
 export const atNight = () => ({ TIME: toUtc("02:00") });
@@ -25,9 +18,9 @@ export function openJob({ id }) {
   location.hash = `#/backupjobs/${id}`;
 }
 
-/** The button that puts VMs into a new or existing job. @param {Page} page @param {number[]} ids */
-export const nightlyButton = (page, ids, { style = "small", subject = plural(ids.length, "VM") } = {}) =>
-  hasJobs(page) && formButton("Back up nightly", { form: "backupjob-add-vms", values: { BACKUP_VMS: ids.join(","), ...atNight() } }, { style, subject, done: openJob });
+/** The button that puts VMs into a new or existing job. @param {number[]} ids */
+export const nightlyButton = (ids, { style = "small", subject = plural(ids.length, "VM") } = {}) =>
+  formButton("Back up nightly", { form: "backupjob-add-vms", values: { BACKUP_VMS: ids.join(","), ...atNight() } }, { style, subject, done: openJob });
 
 /** Says why a planned backup would not be taken. @param {string} obstacle */
 export const blocked = (obstacle) => [badge("bad", "Blocked"), h("small.note.whole", obstacle)];

@@ -8,8 +8,6 @@ import { steadyRows } from "./steady_rows.js";
 
 /** Fewer than the receipts that the zone keeps for a user, so that each action can be repeated safely. */
 const SELECTED_MAX = 100;
-/** Below this zone level, a server may lack the policy form and the joint preview of migrations. */
-const FORMS_LEVEL = 7;
 /** `needs` names what the user's account must have. Migrations share the network, so few run at a time. */
 const ACTIONS = [
   { form: "vm-resume", label: "Start" },
@@ -18,8 +16,8 @@ const ACTIONS = [
   { form: "vm-suspend", label: "Suspend" },
   { form: "vm-undeploy", label: "Undeploy" },
   { form: "vm-terminate", label: "Terminate", style: "risky" },
-  { form: "vm-migrate", label: "Migrate", needs: "sees_hosts", isPlanned: true, runningMax: 2, level: FORMS_LEVEL },
-  { form: "vm-ha-policy", label: "Set restart policy", level: FORMS_LEVEL },
+  { form: "vm-migrate", label: "Migrate", needs: "sees_hosts", isPlanned: true, runningMax: 2 },
+  { form: "vm-ha-policy", label: "Set restart policy" },
 ];
 
 /** The `selection` of a list of VMs. It outlasts a change of page, order or search. */
@@ -37,7 +35,7 @@ export function selectionOf(page, current) {
     h("input", { type: "checkbox", "aria-label": label, "data-bound": true, checked: vms.every((it) => chosen.has(it.id)), onchange: ({ target }) => choose(vms, target.checked) });
   const elsewhere = chosen.size - rows.filter((it) => chosen.has(it.id)).length;
   const summary = [`${plural(chosen.size, "VM")} selected`, elsewhere > 0 && `, ${count(elsewhere)} not on this page`, chosen.size === SELECTED_MAX && ". That is the most at once"];
-  const isOffered = ({ needs, level = 0 }) => page.live.level >= level && (!needs || page.account[needs]);
+  const isOffered = ({ needs }) => !needs || page.account[needs];
   const act = (action) => actOn([...chosen].map(([id, name]) => ({ id, name })), action, (vm) => choose([vm], false));
   return {
     rows,
@@ -47,7 +45,7 @@ export function selectionOf(page, current) {
       h("small", "The rows keep their order while you select.", rows.some((vm) => vm.hasLeft) && " Those in italics have left this page."),
       h("div.buttons",
         ACTIONS.filter(isOffered).map((action) => h(`button.small.${action.style ?? ""}`, { onclick: () => act(action) }, action.label)),
-        nightlyButton(page, [...chosen.keys()]),
+        nightlyButton([...chosen.keys()]),
         h("button.small", { onclick: () => choose([...chosen.keys()].map((id) => ({ id })), false) }, "Clear selection"))),
   };
 }

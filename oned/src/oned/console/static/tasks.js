@@ -11,8 +11,6 @@ import { badge, muted } from "./widgets.js";
  * @typedef {{ tasks: Record<string, Task>, horizon: string, serial?: number }} Submitted
  */
 
-/** The zone level from which the ends of tasks are stored. */
-const LEVEL = 7;
 /** Submits within this time share one change of the subscription. */
 const BATCH_MS = 50;
 const STORAGE_PREFIX = "task ";
@@ -75,12 +73,11 @@ function subscribe() {
 
 /**
  * Call `changed` with the state of a successful submit's task, until it has ended.
- * @param {{ key: string, level: number }} answer
+ * @param {{ key: string }} answer
  * @param {(task: Task) => void} changed
  */
-export function followTask({ key, level }, changed) {
-  if (level < LEVEL) changed({ status: "accepted" });
-  else followed.set(key, { serial: ++lastSerial, changed });
+export function followTask({ key }, changed) {
+  followed.set(key, { serial: ++lastSerial, changed });
   subscribe();
 }
 
@@ -109,13 +106,13 @@ export function updateTasks() {
 /**
  * Show a notice that follows a successful submit's task. A dismissed one returns only if the task fails.
  * @param {string} title
- * @param {{ key: string, level: number, notes: string[], at_best?: string }} answer
+ * @param {{ key: string, notes: string[], at_best?: string }} answer
  */
-export function taskNotice(title, { key, level, notes, at_best }) {
+export function taskNotice(title, { key, notes, at_best }) {
   const tone = notes.length ? "warn" : "info following";
   const pending = notice(tone, title, "Accepted.", ...notes);
-  if (level >= LEVEL) sessionStorage.setItem(STORAGE_PREFIX + key, JSON.stringify([userName(), title, { notes, at_best }]));
-  followTask({ key, level }, (state) => {
+  sessionStorage.setItem(STORAGE_PREFIX + key, JSON.stringify([userName(), title, { notes, at_best }]));
+  followTask({ key }, (state) => {
     const task = at_best && state.status === "done" ? { status: at_best } : state;
     const summary = `${taskSummary(task)}.`;
     // Screen readers announce the end, but not each second before it.
@@ -133,7 +130,7 @@ function restoreNotices() {
   isRestored = true;
   for (const name of Object.keys(sessionStorage).filter((stored) => stored.startsWith(STORAGE_PREFIX)).sort()) {
     const [user, title, answer] = JSON.parse(sessionStorage.getItem(name) ?? "[]");
-    if (user === userName()) taskNotice(title, { ...answer, key: name.slice(STORAGE_PREFIX.length), level: LEVEL });
+    if (user === userName()) taskNotice(title, { ...answer, key: name.slice(STORAGE_PREFIX.length) });
     else sessionStorage.removeItem(name);
   }
 }

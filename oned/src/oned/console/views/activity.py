@@ -148,7 +148,7 @@ class ActivityView(TaskView):
             "rows": await self._rows(names, events[query.offset : end]),
             "has_more": len(events) > end,
             "is_last_page": end == ROWS_MAX,
-            "is_recorded": viewer.services.audit.is_enabled and viewer.call().has(RECORDS.level),
+            "is_recorded": viewer.services.audit.is_enabled,
         }
 
     async def _rows(self, names: Names, events: list[tuple[int, Json]]) -> list[Json]:
@@ -189,11 +189,11 @@ class ActivityView(TaskView):
         """Prepend the audit records added since the last read to ``_records``, keeping ``most``.
 
         Unless ``subjects`` is None, only records with those objects or the searched name match.
-        Does nothing under the filter "failed", or if the zone has no audit table yet.
+        Does nothing under the filter "failed".
         """
         query = self.query
         call = self.viewer.call()
-        if not (_GROUPS[query.group] and call.has(RECORDS.level)):
+        if not _GROUPS[query.group]:
             return
         conditions: dict[str, tuple[Value, ...]] = {_GROUPS[query.group]: ()}
         if query.until:
@@ -299,7 +299,7 @@ def _of_failure(names: Names, failure: Json) -> Json:
 
 
 def _with_state(row: Json, state: TaskState) -> Json:
-    """Add the state of a call's tasks to its row. ``result`` is kept for pages of release 0.5."""
+    """Add the state of a call's tasks to its row."""
     if row["result"] == "refused":
         is_explained = state.status == "refused"
         return row | {
@@ -308,8 +308,7 @@ def _with_state(row: Json, state: TaskState) -> Json:
         }
     if state.status == "refused":  # A scheduled action had nothing to do, and another was refused.
         state = TaskState("done")
-    result = "failed" if state.status == "failed" else "accepted"
-    return row | task_progress.shown(state) | {"result": result, "task": state.label or row["task"]}
+    return row | task_progress.shown(state) | {"task": state.label or row["task"]}
 
 
 def _missing(names: Names, record: Json) -> list[tuple[str, int]]:

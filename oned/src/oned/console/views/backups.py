@@ -79,7 +79,7 @@ async def _read_vms[T](view: View, ids: Iterable[int], extract: Callable[[str], 
 
 def _last_failure(call: Call, vm: int) -> str:
     """Return why a VM's last backup failed, or "" if it did not. Checks no permissions."""
-    failure = FAILURES.get(call.reader, vm) if call.has(FAILURES.level) else None
+    failure = FAILURES.get(call.reader, vm)
     return wording.sentence(messages.plain(failure.message)) if failure else ""
 
 
@@ -131,7 +131,6 @@ class JobView(View):
         ``error`` is the job's last error, but only if the row of a failed VM has no cause.
         """
         call = self.viewer.call()
-        call.require(BackupJob.KIND.level, "A backup job")
         query = self.query
         job = call.load_authorized(BackupJob, query.id, Right.USE, lock=False)
         names = Names(self.viewer)

@@ -8,7 +8,6 @@ from oned.console import messages, task_states
 from oned.console import tasks as labels
 from oned.console.names import Names
 from oned.console.views.base import Json
-from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.tasks import TASKS, Status, Subject, Task
 from oned.resources.vms.history import lines
@@ -54,7 +53,7 @@ async def of_objects(
     None, and ``until`` limits the time unless it is 0.
     """
     failed: list[int] = []
-    for subject in (Subject.IMAGE, Subject.BACKUPJOB) if call.has(tasks.LEVEL) else ():
+    for subject in (Subject.IMAGE, Subject.BACKUPJOB):
         sql = _FAILED + (f" AND ended < {until:d}" if until else "")
         objects = {
             int(number or 0): int(oid or 0)

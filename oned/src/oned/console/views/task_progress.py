@@ -7,7 +7,6 @@ from oned.console.task_states import UNFINISHED, TaskState, TaskStates
 from oned.console.viewer import catch_up
 from oned.console.views.base import Json, Query, View
 from oned.console.views.operations import OperationsView
-from oned.model.calls import tasks
 from oned.model.calls.tasks import TASKS, Handle
 from oned.resources.accounts import receipts
 from oned.resources.accounts.receipts import RECEIPTS, Receipts
@@ -43,8 +42,7 @@ class TaskView(View):
         operations = await self._read_progress(busy) if busy else {}
         for position, state in enumerate(states):
             if state.busy in busy and (operation := operations.get(state.busy)):
-                # A leader of an earlier release sends no phrase.
-                text = operation.get("output") or operation.get("doing", "")
+                text = operation.get("output") or operation["doing"]
                 states[position] = state._replace(reason=text, percent=operation.get("percent"))
         return states
 
@@ -79,7 +77,6 @@ class SubmittedView(TaskView):
         its key is at most ``horizon``. The result is empty until this server has caught up.
         """
         viewer = self.viewer
-        viewer.call().require(tasks.LEVEL, "Following a task")
         self._is_current = self._is_current or await catch_up(viewer.api, _CATCH_UP_SECONDS)
         if not self._is_current:
             return {}

@@ -14,7 +14,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
 from oned.model.work_phrases import capitalized
-from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms import lifecycle
 from oned.resources.vms.guest import tunnels
 from oned.resources.vms.lifecycle import store
@@ -204,19 +203,3 @@ def user_inputs(template: etree._Element) -> dict[str, UserInput]:
     }
     order = (template.findtext("TEMPLATE/INPUTS_ORDER") or "").upper().replace(",", " ").split()
     return {name: questions[name] for name in order if name in questions} | questions
-
-
-class TemplateView(View):
-    """A template with its user inputs, for pages of release 0.3 that are still open."""
-
-    def stamp(self) -> Hashable:
-        """Return a value that changes with the template."""
-        return self.shared.journal.of(VmTemplate.KIND.table, self.query.id)
-
-    async def read(self) -> Json:
-        """Return the template's summary, and the list of its user inputs."""
-        template = self.viewer.document("one.template.info", self.query.id)
-        inputs = [
-            {"name": name, **question._asdict()} for name, question in user_inputs(template).items()
-        ]
-        return summaries.template_row(template) | {"inputs": inputs}

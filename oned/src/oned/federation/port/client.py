@@ -26,7 +26,6 @@ from oned.model.federation.joining import (
     Question,
     Referral,
     Token,
-    Unsupported,
 )
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import (
@@ -291,7 +290,9 @@ async def _exchange(
         failure = received_over_http(Code.ACTION, text, response.headers.get)
         raise Denied(f"{address}: {printable(text)}", failure)
     if response.status == HTTPStatus.NOT_FOUND:
-        raise Unsupported(f"{address}: {printable(text)}")
+        raise LinkError(
+            f"{address} does not know this request: upgrade that zone", may_have_run=False
+        )
     may_have_run = is_ok or response.status == wire.UNKNOWN_OUTCOME
     raise LinkError(f"{address}: {printable(text)}", may_have_run=may_have_run)
 

@@ -11,7 +11,7 @@ draft             collects writes; ``json_rows`` stores typed values through it
 registry          declares methods; ``values`` and ``template_argument`` are their arguments' types
 failures          error codes and messages; ``subjects`` names the input at fault, and ``wording``
                   has everyday terms
-replies           sends the details of a failure as HTTP headers; ``older_servers`` infers them
+replies           sends a failure's details as HTTP headers; ``opennebula_failures`` infers them
                   where they are missing
 reason_codes      names the errors that code has to recognise; ``compat`` infers these codes from
                   the texts of earlier releases

@@ -8,11 +8,6 @@ import re
 from oned.model.calls.reason_codes import ReasonCode
 
 
-def code_of_reply(text: str) -> str:
-    """Return the reason code for the failure text of an older master zone, or ""."""
-    return ReasonCode.ZONE_DISABLED if text == "Cannot process request, zone disabled" else ""
-
-
 def code_of_copy(reason: str) -> str:
     """Return the reason code for the stored explanation of why a zone is inactive, or ""."""
     return ReasonCode.TAKEN_OVER if "obeys the zone that has taken over" in reason else ""

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from urllib.parse import quote, unquote
 
 from oned.model.calls.failures import Code, Failure, FailureKind
-from oned.model.calls.older_servers import attribute_by_wording, kind_by_wording
+from oned.model.calls.opennebula_failures import kind_by_wording
 from oned.model.calls.values import Warned
 from oned.template import warnings
 
@@ -78,11 +78,9 @@ def kind_by_status(status: int) -> FailureKind:
 def received(code: int, text: str, kind: str | None = None, attribute: str = "") -> Failure:
     """Build a ``Failure`` from another server's reply.
 
-    If the reply states no kind, the kind and the attribute are inferred from the text.
+    If the reply states no kind, as those of OpenNebula do not, it is inferred from the text.
     """
-    if (known := read_kind(kind)) is None:
-        known = kind_by_wording(code, text)
-        attribute = attribute_by_wording(text)
+    known = read_kind(kind) or kind_by_wording(code, text)
     return Failure(_CODES.get(code, Code.INTERNAL), text, kind=known, attribute=attribute)
 
 

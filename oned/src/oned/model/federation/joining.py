@@ -15,7 +15,7 @@ from oned.base.constants import FEDERATION_TOKEN_PREFIX
 from oned.config.kinds import HostPorts
 from oned.model.federation.log import Branch
 from oned.model.federation.membership import MemberZone
-from oned.model.federation.messages import Admission, Applicant, LinkError
+from oned.model.federation.messages import Admission, Applicant
 
 _SECRET_BYTES = 16
 _FINGERPRINT_BYTES = 32
@@ -155,13 +155,6 @@ class Referral(Struct, frozen=True, tag=True):
     """The answer of a zone that is no longer the master. It names the current master."""
 
     master: MemberZone
-
-
-class Unsupported(LinkError):
-    """The other zone's release does not know this kind of request."""
-
-    def __init__(self, reason: str) -> None:
-        super().__init__(reason, may_have_run=False)
 
 
 type Question = Inquiry | Application

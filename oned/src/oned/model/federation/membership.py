@@ -27,14 +27,21 @@ LEVEL = Level.SAFEGUARDS
 """The zone level that federation needs."""
 
 FIRST_LEVEL = 1
-RECOVERY = 2
-"""The federation level with recorded expulsions and revocations, and replaceable keys."""
+"""The federation level of an epoch or a message that names none."""
 
-PROTECTION = 3
-"""The federation level at which passwords may be salted, and users may be suspended."""
+FLOOR = 3
+"""The lowest federation level at which zones work together. No feature asks for one up to it.
 
-FEDERATION_LEVEL = PROTECTION
+A master raises a lower stored level to it at once. Zones that do not support it then refuse the
+epoch, and keep their copy until they are upgraded.
+"""
+
+ZONE_LEVELS: dict[int, Level] = {}
+"""For each federation level above the floor, the zone level at which a zone supports it."""
+
+FEDERATION_LEVEL = max(ZONE_LEVELS, default=FLOOR)
 """The newest version of the shared rows and the messages that this release knows."""
+
 
 EXPELLED_MAX = 1024
 """The most expelled certificates that a zone stores."""
@@ -261,15 +268,19 @@ class Later(NamedTuple):
 
 def supported(reader: Reader) -> int:
     """Return the newest federation level that all servers of this zone support."""
-    zone_level = levels.of(reader)
-    if zone_level >= Level.SHARED_FAULTS:
-        return PROTECTION
-    return RECOVERY if zone_level >= Level.FITNESS else FIRST_LEVEL
+    reached = (level for level, needed in ZONE_LEVELS.items() if needed <= levels.of(reader))
+    return max(reached, default=FLOOR)
 
 
 def describe_below(zones: Iterable[MemberZone], level: int) -> str:
     """Name the ``zones`` that lack a federation level, as in "zone 0, zone 100"; "" if none do."""
     return ", ".join(f"zone {zone.zone_id}" for zone in zones if zone.level < level)
+
+
+def describe_too_old(zones: Iterable[MemberZone]) -> str:
+    """Say which of the ``zones`` do not support the floor, and what to do; "" if all do."""
+    below = describe_below(zones, FLOOR)
+    return below and f"federation level {FLOOR} is not supported by {below}: upgrade there first"
 
 
 def has_level(reader: Reader, level: int) -> bool:
@@ -278,7 +289,7 @@ def has_level(reader: Reader, level: int) -> bool:
     With several members, the level must also have been recorded in the current epoch.
     """
     epoch = read(reader).epoch
-    if epoch and level <= epoch.level:
+    if level <= (max(epoch.level, FLOOR) if epoch else FLOOR):
         return True
     return level <= supported(reader) and (
         epoch is None or [it.zone_id for it in members(reader)] == [zone_id(reader)]

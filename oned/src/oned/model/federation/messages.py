@@ -36,7 +36,7 @@ class Past(StrEnum):
 
 
 class FormerSlave(Struct, frozen=True, kw_only=True):
-    """An applicant's identity so far. In release 0.4, only an imported OpenNebula slave sends it.
+    """An applicant's identity so far.
 
     Attributes:
         origin: hashes that all zones of one federation have.
@@ -228,7 +228,7 @@ class Done(_Message, frozen=True, kw_only=True):
 
 
 class Failed(_Message, frozen=True, kw_only=True):
-    """The request failed, with the members of a ``Failure``. An older master sends no kind."""
+    """The request failed, with the members of a ``Failure``."""
 
     code: int
     text: str
@@ -236,8 +236,7 @@ class Failed(_Message, frozen=True, kw_only=True):
     kind: str = ""
     attribute: str = ""
     reason: str = ""
-    reason_code: str | None = None
-    """None from a master of release 0.5 or earlier."""
+    reason_code: str = ""
 
 
 class OtherEpoch(_Message, frozen=True, kw_only=True):

@@ -14,7 +14,6 @@ from oned.fitness.reports import FRESH_SECONDS, FitnessReport, PastTransfer, Tim
 from oned.node.connections import Connections
 from oned.node.replica import Replica
 from oned.node.runtime import Runtime
-from oned.node.transport.codec import FITNESS
 from oned.node.transport.links import Link
 
 BACKLOG_BYTES = 8 << 20
@@ -32,7 +31,7 @@ class _Heard(NamedTuple):
 
 
 class Exchange:
-    """Exchanges reports with the members that support it. Others would close the connection.
+    """Exchanges reports with the other members.
 
     Args:
         own: returns this server's report, with the timing that it is given.
@@ -71,14 +70,9 @@ class Exchange:
         }
 
     def peers(self) -> list[str]:
-        """Return the connected members that support reports, even if theirs are overdue."""
+        """Return the connected members, even if their reports are overdue."""
         members = self._replica.core.configuration.members
         return [it.name for it in members if self._link(it.name) is not None]
-
-    def is_unknown(self, name: str) -> bool:
-        """Whether a member is connected, but of a release that reports no fitness."""
-        link = self._connections.link(name)
-        return link is not None and not link.refused and not link.supports(FITNESS)
 
     def broadcast(self) -> None:
         """Send this server's report to the accepted, connected members that can take it now.
@@ -134,10 +128,10 @@ class Exchange:
             self._send(link.name)  # so that it can measure the round trip
 
     def _link(self, name: str) -> Link | None:
-        """Return the connection to an accepted member that supports reports, or else None."""
+        """Return the connection to an accepted member, or else None."""
         link = self._connections.link(name)
         is_member = self._replica.core.configuration.named(name) is not None
-        return link if link and is_member and not link.refused and link.supports(FITNESS) else None
+        return link if link and is_member and not link.refused else None
 
     def _send(self, name: str) -> None:
         """Send this server's report to one member, unless it is unavailable or backlogged."""

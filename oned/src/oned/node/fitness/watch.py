@@ -152,7 +152,7 @@ class FitnessWatch:
                     name=name,
                     voter=is_voter,
                     leads=core.is_leading if name == self._name else self._leads(server_id, report),
-                    state=self._state(name, findings),
+                    state=_state(findings),
                     impairments=tuple(map(Shown.of, findings or ())),
                     despite=self._despite(server_id),
                     clock_offset_seconds=None if offset is None else round(offset, 3) or 0.0,
@@ -207,18 +207,9 @@ class FitnessWatch:
         While the database has failed, the Raft core is out of date, so the peer's report is
         preferred.
         """
-        if self._status.trouble is not None and report is not None and report.leads is not None:
+        if self._status.trouble is not None and report is not None:
             return report.leads
         return peer == self._replica.core.leader_id
-
-    def _state(self, name: str, findings: tuple[Finding, ...] | None) -> State:
-        """Classify a member as fit or impaired by its findings.
-
-        Without a report (None), it is unreachable, or unknown if its release sends none.
-        """
-        if findings is None:
-            return State.UNKNOWN if self.exchange.is_unknown(name) else State.UNREACHABLE
-        return State.IMPAIRED if impairing(findings) else State.FIT
 
     def _report(self, timing: Timing) -> FitnessReport:
         """Build this server's report from the last assessment, with the given timestamps."""
@@ -252,12 +243,12 @@ class FitnessWatch:
         now = self._now()
         reports = self.exchange.fresh()
         voters = [name for name, (_, is_voter) in self._members().items() if is_voter]
-        self.clock.tick(voters, list(filter(self.exchange.is_unknown, voters)))
+        self.clock.tick(voters)
         self._assessment.renew(now, self._own_findings(reports), reports)
         findings = self._assessment.findings
         rivals = self._rivals()
         self._troubled_at = {
-            rival.server_id: now if impairing(rival.findings or ()) else rival.troubled_at
+            rival.server_id: now if impairing(rival.findings) else rival.troubled_at
             for rival in rivals
         }
         others = [rival for rival in rivals if rival.server_id != core.leader_id]
@@ -319,21 +310,13 @@ class FitnessWatch:
         for name, server_id in voters.items():
             if name == self._name or server_id == core.server_id:
                 continue
-            if (report := reports.get(name)) is None:
-                has_majority = self.exchange.is_unknown(name)
-            else:
-                contacts = [
-                    voter
-                    for voter in voters
-                    if voter in report.hears or self.exchange.is_unknown(voter)
-                ]
-                has_majority = quorum.is_quorum(
-                    {server_id, *map(voters.__getitem__, contacts)}, core.voters
-                )
+            report = reports.get(name)
+            contacts = {voters[voter] for voter in voters if report and voter in report.hears}
+            has_majority = bool(report) and quorum.is_quorum({server_id, *contacts}, core.voters)
             rivals.append(
                 Rival(
                     server_id,
-                    report.findings if report else None,
+                    report.findings if report else (),
                     is_ready=has_majority and self._keeps_up(server_id),
                     uptime=report.uptime if report else 0.0,
                     troubled_at=self._troubled_at.get(server_id, NOT_YET),
@@ -385,3 +368,10 @@ class FitnessWatch:
         if not await self._transfer(to):
             _log.warning("the fitter server did not take over", to=to)
             self._troubled_at[to] = self._now()
+
+
+def _state(findings: tuple[Finding, ...] | None) -> State:
+    """Classify a member as fit or impaired by its findings; without a report, as unreachable."""
+    if findings is None:
+        return State.UNREACHABLE
+    return State.IMPAIRED if impairing(findings) else State.FIT

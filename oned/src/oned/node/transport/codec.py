@@ -26,24 +26,15 @@ from oned.raft.types import NO_SERVER, Index, ServerId, Term
 PROTOCOL = 1
 """The protocol version. A peer with another version is refused in the handshake."""
 
-DIGESTS = "digests"
-"""The peer answers the digest requests of the corruption check."""
+REQUIRED = frozenset({"digests", "samples", "fitness", "calls"})
+"""The features of the protocol without which a peer is refused."""
 
-SAMPLES = "samples"
-"""The peer exchanges monitoring samples."""
-
-FITNESS = "fitness"
-"""The peer exchanges reports on its fitness to lead."""
-
-CALLS = "calls"
-"""The peer makes and serves calls: see ``oned.node.call_channel``."""
-
-SUPPORTS: tuple[str, ...] = (DIGESTS, SAMPLES, FITNESS, CALLS)
-"""The optional features of the protocol that this server supports.
+SUPPORTS: tuple[str, ...] = tuple(sorted(REQUIRED))
+"""The features of the protocol that this server announces in its handshake.
 
 A server closes the connection on an unknown frame, and ignores unknown fields of a known one. A new
 type of frame, or a new meaning of an existing one, therefore gets a name here, and is used only
-with peers that announce it (``Link.supports``). Names are never reused.
+with peers that announce it in ``Hello.supports``. Names are never reused.
 """
 
 NUMBER_MAX = 2**62

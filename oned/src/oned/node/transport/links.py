@@ -75,10 +75,6 @@ class Link:
         """The random ID that changes when the peer reopens its database; "" if not reported."""
         return self.hello.holds.run if self.hello and self.hello.holds else ""
 
-    def supports(self, name: str) -> bool:
-        """Whether the peer has announced this feature: see ``codec.SUPPORTS``."""
-        return self.hello is not None and name in self.hello.supports
-
     def was_closed_for(self, refusal: str) -> bool:
         """Whether the peer closed the connection with this reason."""
         return self._close_reason.encode() == refusal.encode()[:REASON_BYTES]

@@ -8,7 +8,6 @@ if they once had the same shared objects, so that equal IDs may mean the same ac
 from collections import defaultdict
 from collections.abc import Iterator
 
-from oned.model.accounts import protection
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import LDAP_DRIVER, OIDC_DRIVER, User
 from oned.model.calls.call import Call
@@ -18,7 +17,6 @@ from oned.model.federation import membership
 from oned.model.federation.joining import Accounts, Entry, Inventory, Listing, Overview
 from oned.model.federation.messages import Fate
 from oned.model.tables import counters, zone_history
-from oned.model.tables.levels import Level
 from oned.resources.federation import departures, imported, inventories, renumbering
 from oned.resources.federation.promotion import BLOCK
 from oned.resources.federation.settling import Pending, Plan
@@ -42,9 +40,6 @@ To go on, repeat the join with one of these options:
   --keep-accounts     the master adopts this zone's users and groups, and none is lost
   --replace-accounts  only the master's remain. The others' objects stay, without an owner"""
 
-_OLD_MASTER = """\
-The master's release can neither compare nor adopt accounts. Upgrade the master, and repeat the \
-join with --keep-accounts. With --replace-accounts, only the master's objects remain."""
 
 _Found = defaultdict[str, list[str]]
 """Descriptions of differences, by the heading under which a refusal lists them."""
@@ -70,28 +65,24 @@ def _own_objects(own: Inventory) -> list[str]:
     return [*users, *(_named(Group, it) for it in own.groups.entries), *own.others]
 
 
-def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
+def plan(call: Call, overview: Overview, accounts: Accounts) -> Plan:
     """Compare this zone's shared objects with the master's, and return the plan. Store nothing.
 
-    ``overview`` is the master's description of its objects and members. It is None for a master of
-    release 0.4, and the plan is then empty. ``accounts`` is the administrator's choice to keep or
-    replace this zone's accounts.
+    ``overview`` is the master's description of its objects and members. ``accounts`` is the
+    administrator's choice to keep or replace this zone's accounts.
 
     Raises:
         Failure: the zones differ and ``accounts`` does not resolve that, the plan has too many
-            accounts, the zone's storage format is too old to store a plan, or this zone protects
-            its credentials and a member cannot.
+            accounts, or another member needs an upgrade.
     """
-    if protection.is_on(call.reader):
-        _require_protection(call, overview)
-    empty_plan = Plan(last_ids=last_ids(call))
+    master, *slaves = overview.members
+    others = [zone for zone in slaves if not (overview.is_kin and zone.zone_id == call.zone_id)]
+    if reason := membership.describe_too_old([master, *others]):
+        raise action_error(f"Nothing was changed: {reason}")
     if accounts is Accounts.UNDECIDED and imported.is_former_slave(call.reader):
-        return empty_plan  # The master's rows win, and its first snapshot reports the others.
+        # The master's rows win, and its first snapshot reports the others.
+        return Plan(last_ids=last_ids(call))
     own = inventories.take(call)
-    if overview is None:
-        if accounts is not Accounts.REPLACE and (objects := _own_objects(own)):
-            raise _refusal({"This zone's users, groups and other objects": objects}, _OLD_MASTER)
-        return empty_plan
     differences = _Found(list)
     pending = list[Pending]()
     if (theirs := overview.inventory) and not _is_earlier_copy(call, own, overview):
@@ -111,28 +102,12 @@ def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
     ]
     if accounts is Accounts.UNDECIDED and any(differences.values()):
         raise _refusal(differences, _KEEP)
-    if pending:
-        call.require(Level.FITNESS, "Joining with accounts that the master lacks")
     if len(pending) > ACCOUNTS_MAX:
         raise action_error(
             f"A zone can join with {ACCOUNTS_MAX} users and groups of its own, and this one has"
             f" {len(pending)}. Let it invite the other zones instead"
         )
     return Plan(last_ids=(own.users.last_id, own.groups.last_id), pending=tuple(pending))
-
-
-def _require_protection(call: Call, overview: Overview | None) -> None:
-    """Raise ``Failure`` unless all other zones of the federation can protect credentials."""
-    outdated = "the master"
-    if overview:
-        master, *slaves = overview.members
-        others = [zone for zone in slaves if not (overview.is_kin and zone.zone_id == call.zone_id)]
-        outdated = membership.describe_below([master, *others], membership.PROTECTION)
-    if outdated:
-        raise action_error(
-            "Nothing was changed: this zone protects its credentials, which the federation cannot"
-            f" do yet. Upgrade {outdated}, and see 'onezone level' there"
-        )
 
 
 def _is_earlier_copy(call: Call, own: Inventory, overview: Overview) -> bool:

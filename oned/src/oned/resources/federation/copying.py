@@ -22,7 +22,6 @@ from oned.model.federation.membership import MEMBERS
 from oned.model.federation.messages import Batch, Pull, Surveyed, UnknownCursor
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Row, Statement
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.accounts import groups, users
 from oned.resources.federation import expulsions, imported, owners, secrets, shared, status
@@ -289,5 +288,5 @@ def rewind(call: Call, asked: Pull, answer: UnknownCursor) -> None:
             )
         for record in dropped:
             draft.clear(log.LOG, record.sequence)
-        reached = log.version(call.reader).head if call.has(Level.FITNESS) else None
+        reached = log.version(call.reader).head
         draft.put(attributes.ROWS, replace(copy, scan=Scan(), reached=reached).row())

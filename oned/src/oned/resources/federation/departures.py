@@ -15,7 +15,6 @@ from oned.model.calls.slices import OBJECT, Steps
 from oned.model.federation import log
 from oned.model.federation.log import Branch
 from oned.model.tables import at_rest, attributes
-from oned.model.tables.levels import Level
 from oned.resources.federation import inventories
 
 NAME = "ONED_FEDERATION_PARTING"
@@ -58,7 +57,7 @@ class Departure(Struct, frozen=True, kw_only=True):
 def read(call: Call) -> Departure | None:
     """Return the state stored when the zone left, or the present position if it is a member.
 
-    The result is None if the zone never left, or left under release 0.4, which stored nothing.
+    The result is None if the zone never left, or has no record of that.
     """
     if (epoch := call.membership.epoch) is None:
         stored = attributes.read(call.reader, NAME)
@@ -75,11 +74,10 @@ def store(draft: Draft) -> None:
     """Add to ``draft`` the departure record of this zone, which is leaving its federation.
 
     The record has the position in the federation's log, a hash of the shared objects, the last user
-    and group IDs, and the valid login tokens. Nothing is stored if the zone's storage format is too
-    old.
+    and group IDs, and the valid login tokens.
     """
     call = draft.call
-    if call.has(Level.FITNESS) and (departure := read(call)):
+    if departure := read(call):
         inventory = inventories.take(call)
         departure = replace(
             departure,

@@ -13,7 +13,6 @@ from oned.model.calls.draft import Draft
 from oned.model.federation import membership
 from oned.model.federation.membership import EXPELLED_MAX, MEMBERS, Membership, MemberZone
 from oned.model.tables import attributes
-from oned.model.tables.levels import Level
 
 
 def merged(own: Membership, digests: Iterable[str]) -> Membership:
@@ -43,23 +42,14 @@ def merged(own: Membership, digests: Iterable[str]) -> Membership:
 
 
 def remember(draft: Draft, digests: Iterable[str]) -> None:
-    """Add ``digests`` to this zone's list of expelled certificates, in ``draft``.
-
-    Nothing is stored while the zone can still be downgraded to a release without that list, unless
-    it is a master that is recovering from a restore.
-    """
+    """Add ``digests`` to this zone's list of expelled certificates, in ``draft``."""
     call = draft.call
-    may_store = call.has(Level.FITNESS) or call.membership.recovery is not None
-    if may_store and (new := merged(call.membership, digests)) != call.membership:
+    if (new := merged(call.membership, digests)) != call.membership:
         draft.put(attributes.ROWS, new.row())
 
 
 def learn(call: Call, digests: Iterable[str]) -> None:
-    """Store the digests of expelled certificates that another zone has reported.
-
-    Nothing is stored while the zone can still be downgraded to a release without expulsions, unless
-    it is a master that is recovering from a restore.
-    """
+    """Store the digests of expelled certificates that another zone has reported."""
     with Draft(call) as draft:
         remember(draft, digests)
 

@@ -18,7 +18,6 @@ from oned.model.federation.membership import INVITATIONS, MEMBERS, REPLACED, Mem
 from oned.model.federation.successions import Succession, Successions
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.resources.federation import certificates, expulsions
 
 _REJOIN = "join again with a new token. A master first needs another zone to be promoted"
@@ -66,8 +65,6 @@ def replace(draft: Draft) -> str:
         return ""
     if own.is_replaced:
         return REPLACED
-    if not membership.has_level(call.reader, membership.RECOVERY):
-        return "not all zones of the federation can follow a new key yet. Upgrade them first"
     if (cipher := sealing.find_key(call)) is None:
         return why_unusable(call)
     # A removed server's disk has one_key, so the seed is random. Few of its digits are stored.
@@ -100,15 +97,14 @@ def learn(call: Call, heard: Iterable[Succession], *, is_from_member: bool) -> N
     """Store those of the received successions that extend a member's chain of certificates.
 
     A predecessor of a known certificate is accepted only from a member, because anyone can sign a
-    zone's present certificate. A standalone zone, or one whose storage format is too old,
-    stores nothing.
+    zone's present certificate. A standalone zone stores nothing.
 
     Raises:
         Failure: one of those successions is forged.
     """
     own = call.membership
     received = list(heard)
-    if own.epoch is None or not call.has(Level.FITNESS):
+    if own.epoch is None:
         return
     accepted = own.successions
     known = {

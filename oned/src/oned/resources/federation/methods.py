@@ -17,11 +17,9 @@ from oned.model.calls.registry import (
     integer,
     string,
 )
-from oned.model.federation import membership
 from oned.model.federation.joining import Accounts, Token
 from oned.model.federation.membership import Role
 from oned.model.pools import xml
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.federation import (
     admission,
@@ -55,53 +53,51 @@ _JOINING = (
 
 
 def register(registry: Registry) -> None:
-    with registry.since(membership.LEVEL):
-        for name, handler, parameters, summary in (
-            (
-                *("invite", _invite, (string("name"), integer("seconds"))),
-                "Make a token with which a zone joins; this zone becomes the master",
-            ),
-            (
-                *("join", _join, _JOINING),
-                "Make this zone a slave, given oneadmin's password in the master; answers its ID",
-            ),
-            ("leave", _leave, (), "Make this zone stand alone"),
-            ("expel", _expel, (integer("zone_id"),), "In the master: remove a zone"),
-            ("promote", _promote, (boolean("force"),), "Ask for the master's role, or take it"),
-            ("dismiss", status.dismiss_lost_writes, (), "Forget the reported lost changes"),
-            (
-                *("resume", recovery.resume, (boolean("roll_back"), string("mark"))),
-                "Let a restored master go on, given the MARK of its differences",
-            ),
-        ):
-            registry.write(
-                f"one.federation.{name}",
-                _for_admins(handler),
-                *parameters,
-                when_disabled=True,
-                rights=_RIGHTS,
-                summary=f"{summary} (not in OpenNebula)",
-            )
-        for name, read, summary in (
-            ("status", _status, "The zone's role, and the lag of each zone"),
-            ("report", _report, "Changes that a forced promotion lost, and objects without owner"),
-            ("differences", recovery.report, "How a restored master differs from its slaves"),
-        ):
-            registry.read(
-                f"one.federation.{name}",
-                _for_admins(read),
-                where=Where.LEADER,
-                rights=_RIGHTS,
-                summary=f"{summary}, as XML (not in OpenNebula)",
-            )
-    with registry.since(Level.FITNESS):
+    for name, handler, parameters, summary in (
+        (
+            *("invite", _invite, (string("name"), integer("seconds"))),
+            "Make a token with which a zone joins; this zone becomes the master",
+        ),
+        (
+            *("join", _join, _JOINING),
+            "Make this zone a slave, given oneadmin's password in the master; answers its ID",
+        ),
+        ("leave", _leave, (), "Make this zone stand alone"),
+        ("expel", _expel, (integer("zone_id"),), "In the master: remove a zone"),
+        ("promote", _promote, (boolean("force"),), "Ask for the master's role, or take it"),
+        ("dismiss", status.dismiss_lost_writes, (), "Forget the reported lost changes"),
+        (
+            *("resume", recovery.resume, (boolean("roll_back"), string("mark"))),
+            "Let a restored master go on, given the MARK of its differences",
+        ),
+    ):
         registry.write(
-            "one.federation.replacekey",
-            _for_admins(keys.replace_on_request),
+            f"one.federation.{name}",
+            _for_admins(handler),
+            *parameters,
             when_disabled=True,
             rights=_RIGHTS,
-            summary="Replace the key with which this zone identifies itself (not in OpenNebula)",
+            summary=f"{summary} (not in OpenNebula)",
         )
+    for name, read, summary in (
+        ("status", _status, "The zone's role, and the lag of each zone"),
+        ("report", _report, "Changes that a forced promotion lost, and objects without owner"),
+        ("differences", recovery.report, "How a restored master differs from its slaves"),
+    ):
+        registry.read(
+            f"one.federation.{name}",
+            _for_admins(read),
+            where=Where.LEADER,
+            rights=_RIGHTS,
+            summary=f"{summary}, as XML (not in OpenNebula)",
+        )
+    registry.write(
+        "one.federation.replacekey",
+        _for_admins(keys.replace_on_request),
+        when_disabled=True,
+        rights=_RIGHTS,
+        summary="Replace the key with which this zone identifies itself (not in OpenNebula)",
+    )
 
 
 def _for_admins(handler: Callable[..., Any]) -> Callable[..., Any]:

@@ -126,7 +126,7 @@ def observe(call: Call, heard: Epoch) -> None:
 
     Raises:
         Failure: the epoch belongs to another federation or needs a higher level, or a new branch
-            cannot begin. Also if it is below level 2, and its master's member row was cleared.
+            cannot begin. Also if it is below the floor, and its master's member row was cleared.
     """
     own = call.membership
     known = call.membership.epoch
@@ -142,7 +142,7 @@ def observe(call: Call, heard: Epoch) -> None:
     if heard.level > membership.supported(call.reader):
         raise action_error(f"the federation has level {heard.level}: upgrade zone {own.zone_id}")
     master = MEMBERS.get(call.reader, heard.master.zone_id)
-    if master and not master.certificate and heard.level < membership.RECOVERY:
+    if master and not master.certificate and heard.level < membership.FLOOR:
         raise action_error(f"zone {master.zone_id} was expelled, and cannot be the master")
     if not names_this_zone:
         _store(call, replace(own, epoch=heard, recovery=None))

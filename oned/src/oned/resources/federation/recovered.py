@@ -10,7 +10,7 @@ import msgspec
 from oned.model.access import rules
 from oned.model.access.callers import SERVER
 from oned.model.audit import comparing, describing, records
-from oned.model.audit.records import NOBODY, RECORDS, Details, Record, Subject
+from oned.model.audit.records import NOBODY, Details, Record, Subject
 from oned.model.calls.call import Call
 from oned.model.tables import counters
 from oned.model.tables.entry import Row, Statement
@@ -26,9 +26,9 @@ def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statem
     """Yield the INSERT of an audit record for each of ``rows``, except ID counters.
 
     ``rows`` are the changes taken from the slave with the ID ``source``. Nothing is yielded if
-    auditing is off, or the zone's storage format has no audit table yet.
+    auditing is off.
     """
-    if not (call.has(RECORDS.level) and call.config.audit.enabled):
+    if not call.config.audit.enabled:
         return
     taken = {(part.table, key): row for (part, key), row in rows.items()}
 
@@ -51,9 +51,8 @@ def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statem
                 "grants_rights": meaning.grants,
             },
         )
-        if call.has(records.CHANGES_LEVEL):
-            write = Write(part.table, key, own, row)
-            _, details.changes, _ = comparing.compare({}, [write.statement()], stored, call)
+        write = Write(part.table, key, own, row)
+        _, details.changes, _ = comparing.compare({}, [write.statement()], stored, call)
         subjects = records.pack(_subjects(part, key))
         text = msgspec.json.encode(details).decode()
         yield records.insert(call, Record(0, call.now, NOBODY, SERVER.gid, 0, subjects, text))

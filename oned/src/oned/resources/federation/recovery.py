@@ -49,8 +49,8 @@ def merge_expulsions(call: Call, found: Findings, heard: Sequence[str]) -> None:
     """Store the expulsions that a survey has found.
 
     These are the certificate digests in ``heard``, and each member that a slave lists as gone,
-    unless that slave's copy is older than this zone's. The second source is needed below federation
-    level 2, where only the member rows show an expulsion.
+    unless that slave's copy is older than this zone's. The second source covers an expulsion
+    that only the member rows show.
     """
     gone = {zone for slave in found.current for zone in found.answers[slave].former_members}
     certificates = [

@@ -29,7 +29,6 @@ from oned.model.pools.reference_sets import REFERENCES, Reference
 from oned.model.tables import rows
 from oned.model.tables.attached import Attached
 from oned.model.tables.entry import Reader, Row
-from oned.model.tables.levels import Level
 from oned.model.tables.table import DECLARED, Table
 from oned.resources.usage.accounting.showback import IMPORTED
 from oned.resources.vms.history.ledger import LEDGER
@@ -49,6 +48,9 @@ _IN_OBJECTS = {User: ("uid", "uname"), Group: ("gid", "gname")}
 _QUOTAS = {User: "user_quotas", Group: "group_quotas"}
 _WITH_OWNER = {LEDGER.name: "summary", IMPORTED.name: "body"}
 """The columns with XML that names the owner."""
+
+_LAST = ("host_maintenances", "image_tpms")
+"""The tables that are rewritten after the objects. A new table with an owner belongs here."""
 
 _PATHS = {tag: BodyPath(None, tag) for tag in ("ID", "UID", "UNAME", "GID", "GNAME")}
 (_MEMBERS,) = Group.KIND.relations
@@ -148,21 +150,21 @@ def _places(move: Move) -> list[_Place]:
     """Return the steps of a move in order. Each is a function that rewrites one table.
 
     A group's members come before its objects, because they create new objects in their group.
-    Quotas come early too. Newer tables come last, so that ``Move.place`` means the same to 0.5.
+    Quotas come early too. The order must never change, because ``Move.place`` is stored.
     """
     steps: list[_Place] = [] if move.is_user else [_members]
-    newer: list[_Place] = []
+    last: list[_Place] = []
     if move.source != move.new_id:
         steps.append(partial(_rows, USAGE, "owner_id"))
         for table in sorted(
             DECLARED.values(), key=lambda table: (table.name in _WITH_OWNER, table.name)
         ):
-            (newer if table.level >= Level.SHARED_FAULTS else steps).extend(
+            (last if table.name in _LAST else steps).extend(
                 partial(_rows, table, column)
                 for column in COLUMNS[move.model]
                 if column in table.columns and not table.shared
             )
-    return [*steps, *(partial(_objects, model) for model in _local_models()), *newer]
+    return [*steps, *(partial(_objects, model) for model in _local_models()), *last]
 
 
 def _members(draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
@@ -187,8 +189,6 @@ def _rows(table: Table[Any], column: str, draft: Draft, move: Move) -> Iterator[
 
     No cursor is needed, because a rewritten row no longer matches.
     """
-    if not draft.call.has(table.level):
-        return
     holder = f" AND holder = '{_QUOTAS[move.model]}'" if table is USAGE else ""
     sql = f"SELECT {', '.join(table.columns)} FROM {table.name} WHERE {column} = ?{holder} LIMIT ?"
     for row in draft.call.reader.rows(*rows.search(table.name, sql)(move.source, ROWS_MAX)):

@@ -54,7 +54,14 @@ def _begin(draft: Draft, credentials: Credentials, addresses: Sequence[str]) -> 
     digits = hashed(f"federation {call.fresh}")  # The call may use its digits for a secret too.
     uuid = "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:32]))
     branch = Branch(digits[32:48])
-    epoch = Epoch(federation=uuid, number=1, promotions=0, master=own, branch=branch.id)
+    epoch = Epoch(
+        federation=uuid,
+        number=1,
+        promotions=0,
+        master=own,
+        branch=branch.id,
+        level=membership.FLOOR,
+    )
     draft.put(MEMBERS, own)
     adopt_orders(draft)
     store(draft, Membership(zone_id=call.zone_id, epoch=epoch, credentials=credentials))
@@ -76,11 +83,10 @@ def store(draft: Draft, new: Membership) -> None:
 
 
 def require_ready(call: Call) -> None:
-    """Raise ``Failure`` unless the zone supports federation, is active, and is fully upgraded.
+    """Raise ``Failure`` unless the zone is active, and no data migration is running.
 
     The conversion of credentials is no obstacle: it may be waiting for a master that is lost.
     """
-    call.require(membership.LEVEL, "Federation")
     activation.require_active(call.reader)
     for unfinished in PROGRESS.find(call.reader):
         if not unfinished.name.startswith(CREDENTIAL_MIGRATIONS):
@@ -132,7 +138,6 @@ def invite(
         expires: seconds since the epoch.
         first: the credentials and addresses with which a standalone zone becomes the master.
     """
-    call.require(membership.LEVEL, "Federation")
     if call.membership.epoch or first is None:
         require_master(call)
     if fault := names.check_name(name):

@@ -35,8 +35,8 @@ def _host(url: str) -> str:
 def contradiction(config: Config, zone_id: int, role: Role) -> str:
     """Return a message if oned.conf's MODE and ZONE_ID contradict this role and ID, and else "".
 
-    ZONE_ID 0 with any MODE but SLAVE fits every zone. Earlier releases accepted those values, so no
-    existing file has to be edited.
+    ZONE_ID 0 with any MODE but SLAVE fits every zone. These are the defaults, so a join needs no
+    edit of the file.
     """
     mode = config.federation.mode
     wanted = config.federation.zone_id

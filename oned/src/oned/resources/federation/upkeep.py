@@ -18,12 +18,14 @@ from oned.resources.federation import expulsions
 def leveled(draft: Draft, members: Iterable[MemberZone]) -> Epoch:
     """Raise the level in ``draft`` to the highest that all ``members`` support. Return the epoch.
 
-    A master without slaves keeps its level, so that a zone of an older release can still join.
+    It rises at least to the floor. A master without slaves goes no further, so that a zone of the
+    previous release can still join.
     """
     own = draft.call.membership
     assert own.epoch is not None
     others = [it.level for it in members if it.zone_id != own.zone_id]
-    level = min(membership.supported(draft.call.reader), *others) if others else 0
+    common = min(membership.supported(draft.call.reader), *others) if others else 0
+    level = max(common, membership.FLOOR)
     if level <= own.epoch.level:
         return own.epoch
     epoch = replace(own.epoch, level=level)

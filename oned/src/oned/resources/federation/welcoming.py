@@ -11,7 +11,6 @@ from oned.base.errors import TemplateError
 from oned.config.kinds import Endpoint
 from oned.fitness.clocks import is_future
 from oned.model import activation
-from oned.model.accounts import protection
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
@@ -111,14 +110,10 @@ def _invitation(call: Call, secret: str) -> Invitation:
 
 def _check_applicant(call: Call, applicant: Applicant, epoch: Epoch) -> None:
     """Raise ``Failure`` if the applicant's level, certificate or endpoint is unacceptable."""
-    if applicant.level < membership.PROTECTION and protection.is_on(call.reader):
+    level = max(epoch.level, membership.FLOOR)
+    if not level <= applicant.level < 2**31:
         raise action_error(
-            "The federation protects its credentials, which the new zone cannot do yet. Upgrade it"
-            " first, and see 'onezone level' there"
-        )
-    if not epoch.level <= applicant.level < 2**31:
-        raise action_error(
-            f"The federation has level {epoch.level}, and the new zone knows {applicant.level}."
+            f"The federation has level {level}, and the new zone knows {applicant.level}."
             " Upgrade it first"
         )
     if not 0 < len(applicant.certificate) <= _CERTIFICATE_MAX:
@@ -140,7 +135,7 @@ def has_common_history(call: Call, former: FormerSlave | None) -> bool:
         return False
     if former.federation == epoch.federation or set(former.origin) & set(origin(call.reader)):
         return True
-    # Release 0.4 forgot the federation that a zone had left, and its origin can be changed.
+    # A zone may have left without a record of its federation, and its origin can be changed.
     is_listed = objects.named(call.reader, Zone.KIND, former.name) == former.zone_id
     return former.past is Past.LEFT and not former.federation and is_listed
 

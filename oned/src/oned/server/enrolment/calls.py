@@ -22,10 +22,6 @@ class _Refused(JoinError):
     """The port has answered with an error."""
 
 
-class _Unknown(_Refused):
-    """The port is of a release that lacks this route."""
-
-
 @dataclass(frozen=True, slots=True)
 class Address:
     """The address of the CA's port."""
@@ -81,15 +77,13 @@ def call[T](
 def get_offer(
     address: Address, context: ssl.SSLContext, question: messages.OfferRequest
 ) -> messages.Offer | None:
-    """Ask what a token would admit; None if it names its server, as all of release 0.6 do.
+    """Ask what a token would admit; None if it names its server.
 
     Raise ``JoinError`` as ``call`` does.
     """
     try:
         text = _exchange(address, context, "POST", messages.OFFER, msgspec.json.encode(question))
         offer: messages.Offer | None = msgspec.json.decode(text, type=messages.Offer | None)
-    except _Unknown:
-        return None
     except msgspec.MsgspecError as error:
         raise JoinError(f"{address} answered something else than an offer: {error}") from None
     return offer
@@ -107,7 +101,7 @@ def get_authorities(address: Address, context: ssl.SSLContext) -> bytes:
 def get_successions(address: Address) -> list[Succession]:
     """Fetch the signed records of former CA rotations, without authenticating the port.
 
-    Return [] if the port refuses, as that of release 0.5 does, or its answer is invalid.
+    Return [] if the port refuses, or its answer is invalid.
 
     Raises:
         JoinError: the port is unreachable.
@@ -127,8 +121,6 @@ def get_sealing_files(address: Address, context: ssl.SSLContext) -> dict[str, by
     try:
         text = _exchange(address, context, "GET", messages.SEALING, None)
         return msgspec.json.decode(text, type=dict[str, bytes])
-    except _Unknown:
-        return {}
     except msgspec.MsgspecError as error:
         raise JoinError(f"{address} answered something else than files: {error}") from None
 
@@ -190,6 +182,7 @@ def _exchange(
     finally:
         connection.close()
     if answer.status != http.client.OK:
-        refusal = _Unknown if answer.status == http.client.NOT_FOUND else _Refused
-        raise refusal(f"{address} refuses: {text.decode(errors='replace')}")
+        if answer.status == http.client.NOT_FOUND:
+            raise _Refused(f"{address} does not serve {path}: upgrade the CA's server first")
+        raise _Refused(f"{address} refuses: {text.decode(errors='replace')}")
     return text

@@ -17,7 +17,7 @@ from oned.base.errors import PeerError
 from oned.net.pki.files import PRIVATE, resolved, write
 
 JOIN_BYTES = 4 * 2**20
-"""Of all scripts in a join. In base64, they must fit in the answer that every release accepts."""
+"""Of all scripts in a join. In base64, they must fit in the largest answer that a joiner reads."""
 
 FILES_MAX = 1000
 """Files, folders and links."""

@@ -172,8 +172,6 @@ def is_users_own(certificate: Path) -> bool:
 
 def _left_out(joined: messages.Joined) -> tuple[str, ...]:
     """Return a line, with the reason, for each hook script that the join does not install."""
-    if joined.scripts is None:
-        return ("all, if any: the CA's server runs a former release. Run 'onezone serversync'",)
     return *joined.scripts.left_out, *hook_scripts.checked(joined.scripts.entries).left_out
 
 
@@ -259,8 +257,7 @@ def _install(
         write(place, text.encode(), PRIVATE)
     private.give_back_credentials(environment.var)
     kept += ssh.install(environment.ssh_directory, joined.ssh, backup_suffix=BEFORE)
-    if joined.scripts:
-        kept += hook_scripts.install(environment.var, joined.scripts, backup_suffix=BEFORE)[1]
+    kept += hook_scripts.install(environment.var, joined.scripts, backup_suffix=BEFORE)[1]
     deposits.accept(Layout(config, environment), joined.sealing)
     path = config.path
     if path.exists() and path.read_text(encoding="utf-8", errors="replace") != joined.settings:

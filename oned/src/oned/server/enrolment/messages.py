@@ -124,7 +124,7 @@ class Joined(msgspec.Struct, frozen=True):
         settings: oned.conf.
         credentials: files of ``.one`` by name.
         ssh: files of ``.ssh`` by name; optional.
-        scripts: ``remotes/hooks``; None from a release that does not send it.
+        scripts: ``remotes/hooks``.
         sealing: files of the sealing folder by name; none unless the zone seals its backups.
         api_certificate: PEM; only in the answer to an ``AdmitRequest``.
     """
@@ -134,7 +134,7 @@ class Joined(msgspec.Struct, frozen=True):
     authorities: str
     settings: str
     credentials: dict[str, str]
+    scripts: Scripts
     ssh: dict[str, bytes] = {}
-    scripts: Scripts | None = None
     sealing: dict[str, bytes] = {}
     api_certificate: str = ""

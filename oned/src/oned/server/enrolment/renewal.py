@@ -339,7 +339,7 @@ def _add_hosts(source: Source, certificate: Path, key_path: Path) -> None:
     text = _certified(source, messages.CertificateRequest(request, True, replaces), certificate)
     before = load_certificates(certificate)[0]
     after = x509.load_pem_x509_certificate(text)
-    if set(hosts_in(after)) > set(hosts_in(before)):  # A CA of release 0.5 may drop names.
+    if set(hosts_in(after)) > set(hosts_in(before)):
         write(certificate, text, PUBLIC)
 
 

@@ -9,7 +9,6 @@ from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model import activation
 from oned.model.tables import levels
-from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.transactions.services import TransactionServices
 
@@ -95,12 +94,8 @@ class Conditions(Probe[None]):
 
 
 def _level_held(level: int, zone_id: int) -> Finding:
-    """Return the notice for a zone that is held at ``level``, with what a restore would miss."""
+    """Return the notice for a zone that is held at ``level``."""
     text = f"The zone is held at level {level} of {levels.LATEST}"
-    if level < Level.SHARED_FAULTS:
-        text += ", so VMs get no records, and a restore would miss their latest changes"
-    elif level < Level.MAINTENANCE:
-        text += ", so a restore would miss the hosts that are newer than its backup"
     remedy = remedies.ALL[problems.LEVEL_HELD.name].fit(here())
     remedy = remedy.replace("--release", f"{zone_id} --release")
     return problems.LEVEL_HELD.found(text, remedy=remedy)

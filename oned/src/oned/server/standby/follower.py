@@ -212,7 +212,7 @@ class Follower:
             if batch.needs_base:
                 return bool(batch.entries) or await self._start_again(position, batch.error)
             if not (reply.error or batch.is_behind) and (now := self._lacking_shared_values()):
-                reason = "an earlier release has dropped the federation's password of oneadmin"
+                reason = "it lacks the federation's password of oneadmin"
                 return await self._start_again(now, reason, takes_any=True)
             self._note(reply.error or batch.error)
         except (OnedError, Failure) as error:
@@ -227,9 +227,8 @@ class Follower:
     def _lacking_shared_values(self) -> Standby | None:
         """Return the position if this standby is in a federation and lacks some of its shared data.
 
-        Otherwise return None. An earlier release did not keep such values of the primary as
-        oneadmin's password. Without them, a promotion could not give the federation its values
-        back.
+        Otherwise return None. A stored position may lack such values of the primary as oneadmin's
+        password. Without them, a promotion could not give the federation its values back.
         """
         position = self._position()
         is_federated = self._changes.services.membership.epoch

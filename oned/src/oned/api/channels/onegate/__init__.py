@@ -5,6 +5,5 @@ with the rights of the VM's owner.
 
 Start reading at ``routes``, which authenticates and answers requests. ``server`` listens on the
 port, ``views`` builds the JSON documents, and ``updates`` parses and validates changes.
-``messages`` has the types that followers exchange with the leader, and ``compat`` the path that
-older servers use.
+``messages`` has the types that followers exchange with the leader.
 """

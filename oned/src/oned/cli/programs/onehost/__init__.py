@@ -3,7 +3,7 @@
 Continue with ``commands``, which adds ``create``, ``enable``, ``forceupdate``, ``sync``, and the
 commands that the modules ``check``, ``flush``, ``monitoring``, ``prepare`` and ``trust`` implement.
 ``inventory`` has the sections about PCI devices and NUMA nodes. ``script`` builds the script that
-prepares a host, and ``root_login`` runs it there. ``compat`` empties hosts in a zone of 0.6.
+prepares a host, and ``root_login`` runs it there.
 """
 
 from collections.abc import Callable

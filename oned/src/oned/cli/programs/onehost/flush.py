@@ -2,15 +2,14 @@
 
 import time
 from collections.abc import Iterator
+from functools import partial
 from typing import TYPE_CHECKING
 
-from oned.cli.client import ApiError, UnknownMethodError
 from oned.cli.declare.values import number
-from oned.cli.programs.onehost import STATE, compat
+from oned.cli.programs.onehost import STATE
 from oned.cli.terminal import echo
-from oned.cli.toolkit.outages import POLL_SECONDS, is_outage, through_outages
+from oned.cli.toolkit.outages import POLL_SECONDS, through_outages
 from oned.cli.toolkit.resource import CommandError
-from oned.model.calls.failures import Code
 
 if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
@@ -29,7 +28,6 @@ class Flush:
         self._hosts = hosts
         self._vms: dict[int, tuple[str, str]] = {}
         """The last standing and text of each VM."""
-        self._progress = self._reported
         self._is_return = False
 
     def run(self, *, wait: bool) -> None:
@@ -42,8 +40,8 @@ class Flush:
         for oid in self._hosts:
             if STATE(self._session.document("one.host.info", oid)) != "OFFLINE":
                 self._session.call("one.host.status", oid, _DISABLE)
-        if not through_outages(self._begin):
-            self._progress = compat.Marks(self._session).progress
+        for oid in self._hosts:
+            through_outages(partial(self._session.call, "one.host.flush", oid))
         self._follow(wait=wait, advice="Fix the causes above, and flush again to see them move.")
 
     def bring_back(self, *, wait: bool) -> None:
@@ -52,19 +50,6 @@ class Flush:
         for oid in self._hosts:
             self._session.call("one.host.status", oid, _ENABLE, True)
         self._follow(wait=wait, advice="Fix the causes above, and repeat this within an hour.")
-
-    def _begin(self) -> bool:
-        """Begin the maintenances, and return True; False if the zone is too old to store them."""
-        try:
-            for oid in self._hosts:
-                self._session.call("one.host.flush", oid)
-        except UnknownMethodError:
-            return False
-        except ApiError as refusal:
-            if is_outage(refusal) or refusal.code != Code.ACTION:  # as when the level is too low
-                raise
-            return False
-        return True
 
     def _follow(self, *, wait: bool, advice: str) -> None:
         """Print the progress once, or with ``wait`` until it has ended. Raise if VMs are stuck."""
@@ -77,7 +62,7 @@ class Flush:
 
     def _poll(self) -> None:
         """Fetch the progress, and print a line for each VM whose standing or text has changed."""
-        latest = {oid: (it, text) for host in self._hosts for oid, it, text in self._progress(host)}
+        latest = {oid: (it, text) for host in self._hosts for oid, it, text in self._reported(host)}
         for oid in self._vms.keys() - latest.keys():
             is_settled = self._vms[oid][0] in _SETTLED
             latest[oid] = self._vms[oid] if is_settled else self._outcome(oid)

@@ -33,7 +33,6 @@ class Scanned(NamedTuple):
     key: str
     fingerprint: str
     state: str
-    can_store: bool
 
     @property
     def changes(self) -> list[str]:
@@ -113,23 +112,16 @@ def scan(session: Session, name: str, *, replace: bool) -> Scanned:
     """Have the leader fetch a machine's host key.
 
     Raises:
-        CommandError: the key has changed and ``replace`` is not set, or the zone cannot store it.
+        CommandError: the key has changed and ``replace`` is not set.
     """
     answer = _call(session, "one.host.scan", name)
     texts = [answer.findtext(it, "") for it in ("ZONE_KEY", "KEY", "FINGERPRINT", "STATE")]
-    key_of_zone, key, fingerprint, state = texts
-    machine = Scanned(
-        name, key_of_zone, key, fingerprint, state, answer.findtext("CAN_STORE") == "1"
-    )
-    if state == "CHANGED" and not replace:
+    machine = Scanned(name, *texts)
+    if machine.state == "CHANGED" and not replace:
         raise CommandError(
-            f"Nothing was changed: the host key of {name} is now {fingerprint}, and the zone knows"
-            " another. A machine may be posing as the host. If you know why, add --replace"
-        )
-    if state != "KNOWN" and not machine.can_store:
-        raise CommandError(
-            "Nothing was changed: the zone stores host keys from level 8 on. Finish its upgrade,"
-            f" or first add the output of 'ssh-keyscan {name}' to known_hosts on every server"
+            f"Nothing was changed: the host key of {name} is now {machine.fingerprint}, and the"
+            " zone knows another. A machine may be posing as the host. If you know why, add"
+            " --replace"
         )
     return machine
 
@@ -157,10 +149,7 @@ def store(session: Session, machines: Sequence[Scanned], *, replace: bool) -> No
     from oned.cli.toolkit.outages import through_outages  # noqa: PLC0415 (help needs no client)
 
     for machine in machines:
-        if machine.can_store:
-            through_outages(
-                partial(session.call, "one.host.trust", machine.name, machine.key, replace)
-            )
+        through_outages(partial(session.call, "one.host.trust", machine.name, machine.key, replace))
     names = [machine.name for machine in machines]
     failures = _failures(_call(session, "one.host.introduce", " ".join(names)))
     for name, text in failures.items():

@@ -252,7 +252,7 @@ def _request(
         status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE
     ):  # The next attempt asks for the offset.
         raise ClientError(text, kind=FailureKind.TRANSIENT)
-    kind = kind_of_status(response, text)
+    kind = kind_of_status(response)
     if kind is not FailureKind.REFUSED and status != HTTPStatus.TOO_MANY_REQUESTS:
         raise ClientError(text, kind=kind)
     raise ApiError(text or f"HTTP status {status}", status, kind=kind)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from oned.base.errors import TemplateError
 from oned.cli.declare.values import number
-from oned.cli.programs.onemarketapp import STATE, TYPE, compat
+from oned.cli.programs.onemarketapp import STATE, TYPE
 from oned.cli.programs.onemarketapp.created import Created
 from oned.cli.terminal import echo
 from oned.cli.toolkit import zones
@@ -135,7 +135,6 @@ class Export:
         template.set("NAME", name)
         for note in apps.drop_unusable_groups(template, self._usable_groups):
             echo(note, err=True)
-        compat.check_restricted(self._session, app, template)
         self.created.call("one.template.allocate", template.to_text(), number(app, "ID"))
 
     def _usable_groups(self) -> set[str | None]:

@@ -108,8 +108,6 @@ def audit(
     while following and printed != limit and name != "":
         page = session.call("one.zone.audit", following, uid, *subject, since, until, name or "")
         following, *lines = str(page).split("\n")
-        if name:  # An older server ignores the name.
-            lines = [line for line in lines if json.loads(line)["user"] == name]
         for line in lines[: limit and limit - printed]:
             if as_text:
                 _print_text(json.loads(line))

@@ -18,8 +18,8 @@ from oned.cli.toolkit.resource import ZONE, CommandError, document_options
 from oned.cli.toolkit.session import Session
 from oned.fitness import problem_list
 from oned.fitness.impairments import DATABASE
-from oned.fitness.overview import Overview, Server, State
-from oned.fitness.problems import TROUBLE, Concern
+from oned.fitness.overview import Overview, State
+from oned.fitness.problems import Concern
 from oned.model.calls.failures import Code, FailureKind
 
 EXIT_PROBLEMS = 1
@@ -73,22 +73,15 @@ def check(
     session, number = _enter(session, zoneid)
     zone = session.document("one.zone.info", number)
     result = _examine(session, zone)
-    is_blind = not result.zone.server
     if form:
         from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (rarely needed)
 
         print_document(_document(zone, result), form, lists=_LISTS)
     else:
         _print(result)
-        if result.problems or not is_blind:
-            echo(f"{zone.findtext('NAME')}: {_summary(result)}")
+        echo(f"{zone.findtext('NAME')}: {_summary(result)}")
         if result.problems > result.of_failover().problems:
             echo(_NOT_ABOUT_A_FAILOVER, err=True)
-    if is_blind and not result.problems:
-        raise CommandError(
-            f"Zone {number} could not be checked: no server that answers reports its fitness."
-            " That needs release 0.5."
-        )
     counted = result if counts_all else result.of_failover()
     if counted.problems or (strict and (counted.concerns or result.skipped)):
         raise click.exceptions.Exit(EXIT_PROBLEMS)
@@ -132,57 +125,33 @@ def _zone_id(session: Session) -> int:
 
 
 def _examine(session: Session, zone: etree._Element) -> _Result:
-    """Query all of the zone's servers, and merge their reports. Raise if none answers."""
+    """Query all of the zone's servers, and merge their reports. Raise if none gives one."""
     members = zone.findall("SERVER_POOL/SERVER")
     endpoints = [session.client.endpoint, *(member.findtext("ENDPOINT", "") for member in members)]
     first, *rest = survey.ask_all(session.client, endpoints)
-    if first.error and not any(answer.status for answer in rest):
+    is_solo = first.status.get("STATE") == "0"  # whatever the zone lists
+    views = survey.views([first] if is_solo else [first, *rest])
+    if not views:
+        assert first.error is not None
         raise first.error
-    answers = {
-        (int(member.findtext("ID", "-1")), member.findtext("NAME", "")): answer
-        for member, answer in zip(members, rest, strict=True)
-    }
-    if first.status.get("STATE") == "0" or not members:  # solo, whatever the zone lists
-        answers = {(-1, first.view.server if first.view else "This server"): first}
-    for key in answers:
-        if str(key[0]) == first.status.get("SERVER_ID") and not answers[key].status:
-            answers[key] = first  # its own endpoint may be in a network that we are not in
-    views = survey.views([first, *rest] if first.status.get("STATE") != "0" else [first])
-    combined = problem_list.combine(views) if views else _without_fitness(answers)
-    by_id = {oid: answer for (oid, _), answer in answers.items()}
-    concerns = problem_list.standing(*views or [combined])
-    troubled = {concern.server for concern in concerns if concern.name == TROUBLE.name}
+    ids = (int(member.findtext("ID", "-1")) for member in members)
+    answers = dict(zip(ids, rest, strict=True))
+    combined = problem_list.combine(views)
     skipped = []
     for server in combined.servers:
-        answer = by_id.get(server.id) or by_id.get(-1) or survey.Answer()
-        # Servers before release 0.6 tell this only in their Raft status.
-        is_listed = server.name in troubled or server.can_write is not None
-        if (trouble := answer.status.get("TROUBLE")) and not is_listed:
-            concerns.append(TROUBLE.concern(f"{server.name} {trouble}", server=server.name))
+        answer = answers.get(server.id, survey.Answer())
+        if is_solo or (str(server.id) == first.status.get("SERVER_ID") and not answer.status):
+            answer = first  # its own endpoint may be in a network that we are not in
         if answer.error and server.state is not State.UNREACHABLE:
             skipped.append(f"what only {server.name} itself reports. {answer.error}")
-    return _Result(combined, concerns, skipped)
-
-
-def _without_fitness(answers: dict[tuple[int, str], survey.Answer]) -> Overview:
-    """Build an overview from the Raft status alone, for a zone of release 0.4 or earlier.
-
-    ``answers`` is keyed by server ID and name. Every server counts as a voter, because such a zone
-    does not report which are learners.
-    """
-    servers = (
-        Server(oid, name, True, answer.leads, State.UNKNOWN if answer.status else State.UNREACHABLE)
-        for (oid, name), answer in answers.items()
-    )
-    return Overview("", tuple(servers))
+    return _Result(combined, problem_list.standing(*views), skipped)
 
 
 def _print(result: _Result) -> None:
     """Print each server's state and concerns, then the zone's concerns and the skipped checks."""
     leader = problem_list.leader_of(result.zone)
     for server in result.zone.servers:
-        state = "fitness unknown" if server.state is State.UNKNOWN else server.state
-        echo(f"{server.name}{' (leader)' if server is leader else ''}: {state}")
+        echo(f"{server.name}{' (leader)' if server is leader else ''}: {server.state}")
         _print_concerns(result, server.name, indent="  ")
     _print_concerns(result, "", indent="")
     for skipped in result.skipped:

@@ -336,8 +336,6 @@ def server_promote(
         raise CommandError('--despite needs a server, and names of impairments or "all".')
     zone = session.identify(ZONE, zoneid)
     server = BEST_SERVER if serverid is None else _server_id(session, zone, serverid)
-    if despite:
-        _require_keeping(session, zone)
     accepted = [despite] if despite else []
     try:
         leader = session.call("one.zone.transferleader", zone, server, *accepted)
@@ -358,21 +356,6 @@ def _refuse_server_as_zone(session: Session, number: int) -> None:
         raise CommandError(
             f"There is no zone {number}. To make server {number} the leader, give its name, or run:"
             f" onezone server-promote {zones.answering(session) or 0} {number}"
-        )
-
-
-def _require_keeping(session: Session, zone: int) -> None:
-    """Raise ``CommandError`` if the zone is too old for ``server-promote --despite``.
-
-    That option keeps an impaired server as the leader, and needs a minimum zone level (feature
-    version). A leader of an earlier release would ignore the option, and report success.
-    """
-    from oned.model.tables.levels import Level  # noqa: PLC0415 (of use here alone)
-
-    if (level := session.call("one.zone.level")) < Level.FITNESS:
-        raise CommandError(
-            f"--despite needs zone level {Level.FITNESS:d}, and the zone has level {level}. Upgrade"
-            f" all servers; if the level is held, run: onezone level {zone} --release"
         )
 
 

@@ -177,8 +177,7 @@ class _Admin:
 def _join(session: Session, token: str, password: str, choices: dict[str, bool]) -> int:
     """Call ``one.federation.join``, and return the ID that the master gives this zone."""
     flags = [choices[name] for name in ("keep_accounts", "replace_accounts", "new_id")]
-    # Servers of earlier releases refuse further parameters.
-    return int(session.call("one.federation.join", token, password, *(flags if any(flags) else [])))
+    return int(session.call("one.federation.join", token, password, *flags))
 
 
 def _read_token(given: str | None) -> str:

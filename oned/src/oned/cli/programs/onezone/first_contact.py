@@ -183,10 +183,9 @@ def _download(endpoint: str, context: ssl.SSLContext) -> dict[str, str]:
             bundle[hashlib.sha256(der).hexdigest()] = pem
     if not bundle:
         raise CommandError(
-            f"{endpoint} gives no CA (status {status} for {AUTHORITIES_PATH}). Its release is older"
-            " than 0.7, its API_TLS names no CA, or a proxy answers. For a CA that the system"
-            " trusts, leave out --fingerprint. Otherwise use ONE_XMLRPC, and the CA in"
-            " ONE_CERT_DIR."
+            f"{endpoint} gives no CA (status {status} for {AUTHORITIES_PATH}). Its API_TLS names"
+            " no CA, or a proxy answers. For a CA that the system trusts, leave out --fingerprint."
+            " Otherwise use ONE_XMLRPC, and the CA in ONE_CERT_DIR."
         )
     return bundle
 

@@ -6,7 +6,7 @@ from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING
 
 from oned.base.advice import Installation
-from oned.cli.client import Client, ClientError, UnknownMethodError
+from oned.cli.client import Client, ClientError
 from oned.cli.toolkit.session import Session
 from oned.fitness.overview import Overview, Server, Shown, State
 from oned.fitness.problems import Concern
@@ -27,8 +27,7 @@ class Answer:
 
     Attributes:
         status: the elements of ``one.zone.raftstatus``; empty if it does not answer.
-        view: its report on all servers' fitness. None if that was not requested, if its release has
-            none, or after an error.
+        view: its report on all servers' fitness. None if that was not requested, or after an error.
         error: why a call failed.
     """
 
@@ -58,8 +57,6 @@ def ask(client: Client, endpoint: str, *, fitness: bool = True) -> Answer:
             return Answer(status)
         zone = int(status.get("ZONE_ID", "0"))
         return Answer(status, _overview(session.document("one.zone.fitness", zone)))
-    except UnknownMethodError as error:
-        return Answer(status, error=None if status else error)
     except ClientError as error:
         return Answer(status, error=error)
     except ValueError:

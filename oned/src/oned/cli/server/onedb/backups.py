@@ -1,6 +1,5 @@
 """Commands that write, verify, list and delete backups."""
 
-import copy
 import json
 import os
 import time
@@ -224,7 +223,7 @@ def _download(server: str, path: Path, form: str, deposit: str, *, require_curre
         freshness.report(freshness.CUT_OFF, is_fatal=require_current)
     if not envelope.is_sealed(path):
         if deposit:
-            raise StorageError(f"{server} sent a plain backup: its release cannot seal")
+            raise StorageError(f"{server} sent a plain backup instead of a sealed one")
         return Export(read_header(path), fetched.checksum, fetched.size)
     try:
         header = msgspec.json.decode(fetched.sealed, type=Header)
@@ -317,10 +316,3 @@ def delete_backup(location: str) -> None:
         raise StorageError(f"{location} is no backup: its name does not end in {locations.SUFFIX}")
     locations.place(location).delete()
     echo(f"{location} deleted.")
-
-
-for _name, _command in (("list", list_backups), ("delete", delete_backup)):
-    # Hidden aliases, which existing clients use.
-    _second = copy.copy(_command)
-    _second.hidden = True
-    onedb.add_command(_second, _name)

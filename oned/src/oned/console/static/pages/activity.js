@@ -53,7 +53,7 @@ function listing(page, data, { search, hasObjects, nothing }) {
       h("label.day", "Up to", h("input", { type: "date", value: day, onchange: ({ target }) => page.set({ day: target.value, offset: 0 }) })),
       choices("Filter", FILTERS, group, (name) => page.set({ group: name, offset: 0 }))),
     data?.rows.length ? events(page, data.rows, { hasObjects, hasChanges: true }) : !data ? h("p.empty", "Loading…") : isNarrowed ? h("p.empty", "Nothing matches.") : nothing,
-    data && !data.is_recorded && h("p.hint", { "data-key": "off" }, "The audit trail is off, or waits for the end of an upgrade. New calls are not listed."),
+    data && !data.is_recorded && h("p.hint", { "data-key": "off" }, "The audit trail is off. New calls are not listed."),
     data && (data.has_more || page.offset > 0) && h("div.pager", { "data-key": "pager" },
       h("span.muted", data.has_more && data.is_last_page && "For older entries, choose an earlier day."),
       button("Newer", Math.max(page.offset - PAGE_ROWS, 0), page.offset > 0), button("Older", page.offset + PAGE_ROWS, older)));

@@ -4,7 +4,7 @@ import { h } from "../dom.js";
 import { count } from "../format.js";
 import { formButton } from "../forms.js";
 import { selectionOf } from "../selected.js";
-import { badge, callout, card, empty, facts, heading, link, list, listQuery, muted, named, table } from "../widgets.js";
+import { badge, card, empty, facts, heading, link, list, listQuery, muted, named, table } from "../widgets.js";
 import { buttonFor, offersForm } from "./common.js";
 
 /**
@@ -13,19 +13,16 @@ import { buttonFor, offersForm } from "./common.js";
  * @typedef {{id: number, name: string, host: string, host_id: number, state?: string, actions?: string[]}} Vm
  * @typedef {{id: number, name: string, policy: string}} Cluster
  * @typedef {{group?: Group, policy: string, is_inherited?: boolean, is_recreated?: boolean, is_local?: boolean, reasons: {cause: string, text: string}[]}} Outlook
- * @typedef {{id: number, params: Record<string, string>, live: {level: number}, account?: {is_admin: boolean}}} Page
+ * @typedef {{id: number, params: Record<string, string>, account?: {is_admin: boolean}}} Page
  */
 
-/** Below this zone level, a server may lack these views, and would close the connection. */
-const VIEWS_LEVEL = 7;
 const TONES = { protected: "good", recreated: "warn", blocked: "bad", unprotected: "plain" };
 
 /** The query for the totals of the zone or of one host, if the user may see them. @param {Page} page */
-export const totalsQuery = (page, host = -1) =>
-  page.live.level >= VIEWS_LEVEL && page.account?.is_admin && { availability: { view: "availability-counts", host } };
+export const totalsQuery = (page, host = -1) => page.account?.is_admin && { availability: { view: "availability-counts", host } };
 
 /** The query for the outlook of the page's VM. @param {Page} page */
-export const outlookQuery = (page) => page.live.level >= VIEWS_LEVEL && { availability: { view: "vm-availability", id: page.id } };
+export const outlookQuery = (page) => ({ availability: { view: "vm-availability", id: page.id } });
 
 /** @param {Outlook} outlook */
 function verdict({ group, is_recreated }) {
@@ -73,12 +70,11 @@ export const vmAvailability = (vm, outlook) =>
 
 /**
  * The card on a host's page.
- * @param {{id: number, fence_agent?: string, may_manage: boolean}} host
+ * @param {{id: number, fence_agent: string, may_manage: boolean}} host
  * @param {Totals | undefined} totals
  * @param {() => void} done Is called after the fence device has been changed.
  */
 export function hostAvailability(host, totals, done) {
-  if (host.fence_agent === undefined) return null; // A server of an older release does not say.
   const button = buttonFor(host);
   const buttons = [button("Set fencing", "host-fencing", { style: "small", done }), host.fence_agent && button("Remove fencing", "host-fencing-remove", { style: "small.risky", done })];
   return availabilityCard(host.may_manage && buttons,
@@ -111,13 +107,13 @@ const chosenHost = ({ params }) => (/^\d{1,9}$/.test(params.host) ? Number(param
 
 export const availability = {
   /** @param {Page} page */
-  views: (page) => (page.live.level >= VIEWS_LEVEL ? { main: { ...listQuery("availability", page), host: chosenHost(page) } } : {}),
+  views: (page) => ({ main: { ...listQuery("availability", page), host: chosenHost(page) } }),
 
   /** @param {Page} page @param {{main?: {rows: (Vm & Outlook)[], clusters: Cluster[], is_outdated: boolean}}} data */
   render: (page, { main }) => [
     heading("High availability", { detail: "What would happen to each running VM if its host failed now. A VM restarts elsewhere if it has a restart policy and shared storage, and its host has a fence device." },
       chosenHost(page) >= 0 && h("a.button", { href: "#/availability" }, "Show all hosts")),
-    page.live.level < VIEWS_LEVEL ? callout("info", "This page is available once the zone's upgrade is complete") : list(page, main, {
+    list(page, main, {
       search: "Search name, ID or host",
       columns: VM_COLUMNS,
       selection: main && selectionOf(page, main.rows),

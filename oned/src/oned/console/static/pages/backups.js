@@ -4,16 +4,16 @@ import { timeZone } from "../daytime.js";
 import { h } from "../dom.js";
 import { count, duration, moment, words } from "../format.js";
 import { formButton } from "../forms.js";
-import { atNight, blocked, hasJobs, nextBackup, openJob } from "../nightly.js";
+import { atNight, blocked, nextBackup, openJob } from "../nightly.js";
 import { selectionOf } from "../selected.js";
-import { badge, callout, card, choices, empty, facts, heading, link, list, listCard, listQuery, muted, named, reference, table } from "../widgets.js";
+import { badge, card, choices, empty, facts, heading, link, list, listCard, listQuery, muted, named, reference, table } from "../widgets.js";
 import { buttonFor, changeOwnerButton, deleteButton, factsCard, trouble } from "./common.js";
 import { backupColumns } from "./images.js";
 import { repeats } from "./vm_history.js";
 
 /**
  * @typedef {{id: number, path: string, offset: number, params: Record<string, string>, has: {section?: string},
- *   live: {level: number, now: () => number}, set: (params: object) => void}} Page
+ *   live: {now: () => number}, set: (params: object) => void}} Page
  * @typedef {{id: number, name: string, owner: string, datastore: number, datastore_name?: string, keep_last: number, is_incremental: boolean,
  *   vms: number, done: number, failed: number, is_running: boolean, last_run: number, seconds: number, next_run: number | null, obstacle: string}} Job
  * @typedef {{id: number, time: number, message: string}} Schedule
@@ -28,15 +28,12 @@ const PERIODS = { 36: "36 hours", 192: "8 days", 768: "32 days" };
 /** @type {Record<string, string>} */
 const TONES = { missing: "bad", outdated: "warn", unknown: "plain", recent: "good", failed: "bad", waiting: "warn", running: "info", done: "good" };
 
-const upgradeNotice = () => callout("info", "This page is available once the zone's upgrade is complete");
-
 /** @param {string} text */
 const causeNote = (text) => text && h("small.note.whole.risky", text);
 
 /** Returns the heading and tabs, and marks Backups in the navigation. @param {Page} page */
 function header(page) {
   page.has.section = "backups";
-  if (!hasJobs(page)) return heading("Backups");
   return [
     heading("Backups", {}, formButton("Add backup job", { form: "backupjob-create", values: atNight() }, { style: "primary", done: openJob })),
     h("nav.tabs", { "aria-label": "Backups" }, Object.entries(TABS).map(([path, label]) => h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label))),
@@ -82,12 +79,12 @@ const JOB_COLUMNS = {
 
 export const backupJobs = {
   /** @param {Page} page */
-  views: (page) => (hasJobs(page) ? { main: listQuery("backupjobs", page) } : {}),
+  views: (page) => ({ main: listQuery("backupjobs", page) }),
 
   /** @param {Page} page @param {{main?: object}} data */
   render: (page, { main }) => [
     header(page),
-    !hasJobs(page) ? upgradeNotice() : list(page, main, {
+    list(page, main, {
       search: "Search name, ID or owner",
       columns: JOB_COLUMNS,
       nothing: empty("backups", "No backup jobs yet", h("p", "A job backs up a set of VMs every night, and deletes their old backups.")),
@@ -132,12 +129,11 @@ function jobButtons(job) {
 
 export const backupJob = {
   /** @param {Page} page */
-  views: (page) => (hasJobs(page) ? { main: { view: "backupjob", id: page.id, offset: page.offset } } : {}),
+  views: (page) => ({ main: { view: "backupjob", id: page.id, offset: page.offset } }),
 
   /** @param {Page} page @param {{main?: JobDetails}} data */
   render(page, { main: job }) {
     page.has.section = "backups";
-    if (!hasJobs(page)) return [header(page), upgradeNotice()];
     return job && [
       heading(job.name, { parent: ["backupjobs", "Backup jobs"], beside: result(job) }, job.may_manage && jobButtons(job)),
       trouble("bad", "This job cannot back up any VM", job.obstacle),
@@ -173,20 +169,18 @@ const coverageColumns = (page) => ({
 
 export const backupCoverage = {
   /** @param {Page} page */
-  views: (page) => (hasJobs(page) ? { main: { ...listQuery("backup-coverage", page), seconds: Number(chosenHours(page)) * 3600 } } : {}),
+  views: (page) => ({ main: { ...listQuery("backup-coverage", page), seconds: Number(chosenHours(page)) * 3600 } }),
 
   /** @param {Page} page @param {{main?: {rows: Vm[]}}} data */
   render: (page, { main }) => [
     header(page),
-    !hasJobs(page) ? upgradeNotice() : [
-      h("div.card.toolbar", muted("A finished backup counts as recent for"),
-        choices("A backup is recent for", Object.entries(PERIODS), chosenHours(page), (/** @type {string} */ hours) => page.set({ hours, offset: 0 }))),
-      list(page, main, {
-        search: "Search name, ID, label or owner",
-        columns: coverageColumns(page),
-        selection: main && selectionOf(page, main.rows),
-        nothing: empty("vms", "No virtual machines yet", h("p", link("vms/new", "Create the first one"))),
-      }),
-    ],
+    h("div.card.toolbar", muted("A finished backup counts as recent for"),
+      choices("A backup is recent for", Object.entries(PERIODS), chosenHours(page), (/** @type {string} */ hours) => page.set({ hours, offset: 0 }))),
+    list(page, main, {
+      search: "Search name, ID, label or owner",
+      columns: coverageColumns(page),
+      selection: main && selectionOf(page, main.rows),
+      nothing: empty("vms", "No virtual machines yet", h("p", link("vms/new", "Create the first one"))),
+    }),
   ],
 };

@@ -1,11 +1,8 @@
 // What is in progress on VMs and images.
 
 import { h } from "../dom.js";
-import { count, duration, words } from "../format.js";
+import { count, duration } from "../format.js";
 import { badge, by, empty, heading, link, meter, muted, named, table, wholeTable } from "../widgets.js";
-
-/** What an operation's step does. A leader of an earlier release sends only the step's name. */
-export const doing = (operation) => operation.doing ?? words(operation.step);
 
 export function progress({ has_failed, percent, output, attempts, advice }) {
   if (has_failed) return h("div", badge("bad", "Failed"), " ", muted("It waits for a retry."));
@@ -22,7 +19,7 @@ export const operations = {
     const columns = {
       Object: by("name", (it) => named(link(`${it.subject}s/${it.id}`, it.name), `${it.subject === "vm" ? "VM" : "Image"} · #${it.id}`)),
       Operation: by("task", (it) => named(it.task, it.user && `by ${it.user}`)),
-      Step: by("doing", doing),
+      Step: by("doing"),
       Host: by("host"),
       For: by("-since", (it) => duration(page.live.now() - it.since)),
       Progress: progress,

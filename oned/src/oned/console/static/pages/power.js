@@ -12,9 +12,9 @@ export const POWER_LABELS = { ...GENTLE, ...RISKY };
 /**
  * The menu of the power actions that the VM allows now.
  * @param {{id: number, name: string, actions: string[]}} vm
- * @param {Record<string, string>} effects What each action does. A server of an older release does not say.
+ * @param {Record<string, string>} effects What each action does.
  */
-export function powerMenu(vm, effects = {}) {
+export function powerMenu(vm, effects) {
   const entries = Object.entries(POWER_LABELS)
     .filter(([action]) => vm.actions.includes(action) && !(action === "undeploy-hard" && vm.actions.includes("undeploy")))
     .map(([action, label]) => {

@@ -9,7 +9,7 @@ import { drawKeys } from "../results.js";
 import { callout, facts, heading, link, mono, muted, state } from "../widgets.js";
 import { outlookQuery, vmAvailability } from "./availability.js";
 import { changeOwnerButton, go, offersForm } from "./common.js";
-import { doing, progress } from "./operations.js";
+import { progress } from "./operations.js";
 import { POWER_LABELS, powerMenu } from "./power.js";
 import { hostOf, labelLinks } from "./vms.js";
 
@@ -25,8 +25,7 @@ export const actionLabel = (action) => ({ ...MAIN_ACTIONS, ...POWER_LABELS, ...O
 export const vmButton = (vm, label, form, { item, values, subject = vm.name, ...options } = {}) =>
   offersForm(vm, form) && formButton(label, { form: `vm-${form}`, id: vm.id, item, values }, { subject, ...options });
 
-/** A server of an older release does not say. */
-export const lacksScreen = (vm) => (vm.screen ?? "VNC") !== "VNC";
+export const lacksScreen = (vm) => vm.screen !== "VNC";
 
 /** What to do after a form that has created an object. */
 export const opens = (path) => ({ id }) => go(`${path}/${id}`);
@@ -57,7 +56,7 @@ export function vmHeading(page, vm, open) {
       tab("/schedule", "Schedule", vm.schedule.filter((it) => it.is_pending).length), tab("/activity", "Activity"), tab("/screen", "Screen")),
     vm.error && callout("bad", "Last error", h("p.text", vm.error), vm.error_time > 0 && h("p", `${moment(vm.error_time)} · `, link(`vms/${vm.id}/activity`, "What led to it"))),
     vm.lock && callout("info", "This VM is locked", h("p", `${LOCKS[vm.lock] ?? LOCKS[1]} until it is unlocked.`), h("div.buttons", vmButton(vm, "Unlock", "unlock", { style: "small" }))),
-    open?.rows.map((it) => callout(it.has_failed ? "bad" : "info", `${it.has_failed ? "Failed" : "In progress"}: ${it.task}`, h("p", doing(it), it.host && ` on ${it.host}`), progress(it))),
+    open?.rows.map((it) => callout(it.has_failed ? "bad" : "info", `${it.has_failed ? "Failed" : "In progress"}: ${it.task}`, h("p", it.doing, it.host && ` on ${it.host}`), progress(it))),
   ];
 }
 

@@ -59,7 +59,7 @@ export const vmBackups = {
     const scheduled = main.schedule.filter((it) => it.action === "backup");
     const times = scheduled.filter((action) => action.is_pending).map((action) => action.time);
     const settings = backups.visible_job ?? backups; // Each run of a job applies its own.
-    const nightly = (backups.job < 0 || backups.may_join) && offersForm(main, "backup") && nightlyButton(page, [main.id], { subject: main.name });
+    const nightly = (backups.job < 0 || backups.may_join) && offersForm(main, "backup") && nightlyButton([main.id], { subject: main.name });
     const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
     const refused = scheduled.findLast((it) => it.message && (it.is_pending || it.done > Math.max(0, ...backups.rows.map((row) => row.time ?? 0))));
     return [

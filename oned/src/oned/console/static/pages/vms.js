@@ -25,7 +25,7 @@ const USE_COLUMNS = {
   "Memory use": useColumn("memory_used_kb", (vm) => meter(vm.memory_used_kb, vm.memory_mb * KB, bytes(vm.memory_used_kb * KB), { isProgress: true })),
 };
 
-/** The columns of use appear if the list's `data` has them, which that of an older server does not. */
+/** The columns of use appear if the list's `data` has them. */
 export const vmColumns = (page, data) => ({
   Name: by("name", (vm) => named(link(`vms/${vm.id}`, vm.name), [`#${vm.id} `, labelLinks(vm.label_list, LABELS_IN_ROW)])),
   State: by("state", (vm) => [state(vm), vm.is_leaving && h("small.note", vm.reason || "Waits for another host")]),
