@@ -16,6 +16,7 @@ authorities       finds and loads the CA certificates that the client trusts
 credentials       finds the user's login and the front-end's URL
 settings          loads the settings of the server on this machine
 siblings          finds the address of another server when DNS fails
+polling           repeats a step until a deadline
 terminal          standard input and output
 startup           shortens the imports at a program's start
 lazy_commands     creates subcommands on first use

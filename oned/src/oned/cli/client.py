@@ -12,10 +12,9 @@ import re
 import socket
 import ssl
 import sys
-import time
 import xmlrpc.client
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -29,6 +28,7 @@ from oned.base.printable import printable
 from oned.cli import authorities
 from oned.cli.credentials import POD_AUTHORITIES, pod_endpoint
 from oned.model.calls.failures import FailureKind
+lazy from oned.cli.polling import attempts
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
 """Longer than any wait inside the front-end, so that its own answer arrives first."""
@@ -208,15 +208,11 @@ class Client:
         Raises:
             ClientError: the endpoint is not a URL.
         """
-        end = time.monotonic() + seconds
         connection, _, _ = self._connection()
         address = connection.host, connection.port
-        while time.monotonic() < end:
-            try:
+        for _ in attempts(seconds, _REACH_PAUSE_SECONDS):
+            with suppress(OSError):
                 socket.create_connection(address, timeout=_REACH_TIMEOUT_SECONDS).close()
-            except OSError:
-                time.sleep(_REACH_PAUSE_SECONDS)
-            else:
                 return
 
     def fetch_backup(self, path: Path, form: str = "plain", deposit: str = "") -> FetchedBackup:

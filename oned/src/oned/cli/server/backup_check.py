@@ -7,17 +7,17 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from types import FrameType
 
 from oned.base.errors import OnedError
 from oned.cli.client import ApiError, Client, ClientError
+from oned.cli.polling import attempts
 from oned.cli.server.local_server import ADDRESS, choose_ports, read_status
 from oned.cli.toolkit.session import Session
 from oned.config import Config, load_config, load_environment
@@ -184,16 +184,12 @@ def _wait(process: subprocess.Popen[bytes], config: Config, log: Path) -> None:
 
     Both are checked because the server opens its ports one by one.
     """
-    end = time.monotonic() + START_SECONDS
     ready = f"http://{ADDRESS}:{config.admin.port}/readyz"
-    while time.monotonic() < end and process.poll() is None:
-        try:
-            with urllib.request.urlopen(ready, timeout=1):
-                pass
+    for _ in attempts(START_SECONDS, _POLL_SECONDS):
+        if process.poll() is not None:
+            break
+        with suppress(OSError), urllib.request.urlopen(ready, timeout=1):
             socket.create_connection((ADDRESS, config.port), timeout=1).close()
-        except urllib.error.URLError, OSError:
-            time.sleep(_POLL_SECONDS)
-        else:
             return
     log_tail = log.read_bytes()[-_LOG_BYTES:].decode(errors="replace").strip()
     ended = "ended" if process.poll() is not None else f"is not ready after {START_SECONDS:g} s"

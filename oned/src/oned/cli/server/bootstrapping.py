@@ -20,6 +20,7 @@ from oned.base import textfiles
 from oned.base.constants import CA_PORT, RPC_PORT
 from oned.base.errors import JoinError
 from oned.cli.client import Client, ClientError
+from oned.cli.polling import attempts
 from oned.cli.server import inviting, protecting, units
 from oned.cli.settings import settings as load_settings
 from oned.cli.terminal import echo
@@ -296,11 +297,10 @@ def _require_answers(machine: Layout) -> None:
             f"The server runs, but not at the floating IP: {error}. See 'onezone check', and repeat"
             " this command to go on"
         ) from None
-    deadline = time.monotonic() + _ANSWER_SECONDS
-    while list(checks.of_reach(inviting.own_host(machine), [CA_PORT])):
-        if time.monotonic() > deadline:
-            raise JoinError("No machine can join yet: see 'journalctl -u opennebula-ca'")
-        time.sleep(_POLL_SECONDS)
+    for _ in attempts(_ANSWER_SECONDS, _POLL_SECONDS):
+        if not list(checks.of_reach(inviting.own_host(machine), [CA_PORT])):
+            return
+    raise JoinError("No machine can join yet: see 'journalctl -u opennebula-ca'")
 
 
 def _summarize(machine: Layout, servers: int, *, is_packaged: bool) -> None:

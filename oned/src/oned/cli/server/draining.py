@@ -1,9 +1,9 @@
 """``oned drain``: waits until the zone can spare this server, and transfers leadership."""
 
-import time
 from contextlib import suppress
 
 from oned.cli.client import Client, ClientError
+from oned.cli.polling import attempts
 from oned.cli.terminal import echo
 from oned.cli.toolkit.own_zone import local_client, local_status
 from oned.config import AdminSettings, Config, Environment
@@ -20,9 +20,8 @@ def drain(config: Config, environment: Environment, seconds: float) -> bool:
     Once it has the permission, a leader also tries to transfer its leadership. A server that does
     not run, or whose zone has no other voter, need not wait.
     """
-    deadline = time.monotonic() + seconds
     reason = ""
-    while True:
+    for _ in attempts(seconds, ASK_SECONDS):
         status = local_status(config.admin)
         if status.get("state") not in ("leader", "follower", "candidate"):
             return True
@@ -43,9 +42,7 @@ def drain(config: Config, environment: Environment, seconds: float) -> bool:
                 with suppress(ClientError):  # it also transfers leadership when it stops
                     client.call("one.zone.transferleader", zone, BEST_SERVER)
             return True
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(ASK_SECONDS)
+    return False
 
 
 def show_command(admin: AdminSettings) -> str:

@@ -3,7 +3,6 @@
 import os
 import ssl
 import sys
-import time
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -14,6 +13,7 @@ from lxml import etree
 from oned.agent.trust import client_context
 from oned.base.errors import ConfigError, JoinError
 from oned.cli.client import Client, ClientError
+from oned.cli.polling import attempts
 from oned.cli.server import protecting, units
 from oned.cli.server.draining import show_command
 from oned.cli.terminal import echo, read_stdin_line
@@ -179,10 +179,8 @@ def _start(server: joining.Server, *, start: bool) -> bool:
 
 def _votes(config: Config, name: str) -> bool:
     """Wait until the local server ``name`` is a voter. Return False after ``CAUGHT_UP_SECONDS``."""
-    deadline = time.monotonic() + CAUGHT_UP_SECONDS
-    while time.monotonic() < deadline:
+    for _ in attempts(CAUGHT_UP_SECONDS, _POLL_SECONDS):
         members = local_status(config.admin).get("members", [])
         if any(member["name"] == name and member["voter"] for member in members):
             return True
-        time.sleep(_POLL_SECONDS)
     return False

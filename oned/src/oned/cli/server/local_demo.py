@@ -4,12 +4,12 @@ import shlex
 import shutil
 import sys
 import sysconfig
-import time
 from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import urljoin
 
 from oned.cli.client import Client, ClientError
+from oned.cli.polling import attempts
 from oned.cli.server import local_commands, local_profile
 from oned.cli.server.local_cloud import HOSTS, NAME, DemoCloud
 from oned.cli.server.local_examples import USERS, DemoExamples
@@ -125,8 +125,7 @@ def _populate(zone: LocalZone, kind: type[DemoCloud] = DemoCloud) -> int:
 
     This retries after a failover. Other API errors, and a timeout, raise ``CommandError``.
     """
-    deadline = time.monotonic() + WAIT_SECONDS
-    while True:
+    for _ in attempts(WAIT_SECONDS, POLL_SECONDS):
         leader, status = zone.wait_for_leader()
         cloud = kind(zone.client(zone.servers[leader].endpoint))
         try:
@@ -136,9 +135,7 @@ def _populate(zone: LocalZone, kind: type[DemoCloud] = DemoCloud) -> int:
             if zone.wait_for_leader()[1]["term"] == status["term"]:
                 raise _incomplete(zone, str(error)) from error
             awaited = str(error)
-        if time.monotonic() > deadline:
-            raise _incomplete(zone, f"after {WAIT_SECONDS:g} seconds, {awaited}")
-        time.sleep(POLL_SECONDS)
+    raise _incomplete(zone, f"after {WAIT_SECONDS:g} seconds, {awaited}")
 
 
 def _incomplete(zone: LocalZone, reason: str) -> CommandError:

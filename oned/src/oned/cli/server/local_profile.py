@@ -4,11 +4,11 @@ These are the profile's settings, sealed backups and protected credentials. The 
 in the zone's directory, outside those of the servers.
 """
 
-import time
 from pathlib import Path
 
 from oned.base import textfiles
 from oned.cli.client import ClientError
+from oned.cli.polling import attempts
 from oned.cli.server.local_server import LocalServer, load_server
 from oned.cli.server.local_zone import POLL_SECONDS, WAIT_SECONDS, LocalZone, Status, zone_id
 from oned.cli.toolkit.outages import is_outage
@@ -87,18 +87,17 @@ def protect_credentials(zone: LocalZone) -> None:
     Raises:
         ClientError: the zone refuses, or stays unavailable.
     """
-    deadline = time.monotonic() + WAIT_SECONDS
-    while True:
+    for _ in attempts(WAIT_SECONDS, POLL_SECONDS):
         leader, status = zone.wait_for_leader()
         try:
             client = zone.client(zone.servers[leader].endpoint)
             client.call("one.zone.protectcredentials", zone_id(status))
         except ClientError as error:  # A server that has just started must first check its key.
-            if not is_outage(error) or time.monotonic() > deadline:
+            if not is_outage(failure := error):
                 raise
-            time.sleep(POLL_SECONDS)
         else:
             return
+    raise failure
 
 
 def wait_until_protected(zone: LocalZone) -> None:

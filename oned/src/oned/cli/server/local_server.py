@@ -19,7 +19,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections import deque
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -28,6 +27,7 @@ from typing import Any
 
 from oned.base.constants import FEDERATION_PORT
 from oned.base.errors import OnedError
+from oned.cli.polling import attempts
 from oned.cli.toolkit.resource import CommandError
 from oned.config import Config, load_config
 from oned.net.pki import (
@@ -381,10 +381,9 @@ def stop(servers: Iterable[tuple[LocalServer, int]], *, grace_seconds: float) ->
     left = list(servers)
     for server, pid in left:
         server.signal(pid, signal.SIGTERM)
-    deadline = time.monotonic() + grace_seconds
-    while left and time.monotonic() < deadline:
-        left = [(server, pid) for server, pid in left if server.is_running(pid)]
-        time.sleep(0.05)
+    for _ in attempts(grace_seconds, pause=0.05):
+        if not (left := [(server, pid) for server, pid in left if server.is_running(pid)]):
+            break
     for server, pid in left:
         server.signal(pid, signal.SIGKILL)
     return [server.name for server, _ in left]

@@ -16,7 +16,6 @@ the previous one has become a voter. A second ``up`` starts the stopped servers.
 import json
 import os
 import secrets
-import time
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -27,6 +26,7 @@ import msgspec
 from oned.agent.trust import client_context
 from oned.base import textfiles
 from oned.cli.client import ApiError, Client, load_authorities
+from oned.cli.polling import attempts
 from oned.cli.server.local_server import (
     LocalServer,
     ServerFailed,
@@ -254,17 +254,14 @@ class LocalZone:
         """
         server = self.servers[name]
         pid = self.entries[name].pid
-        deadline = time.monotonic() + WAIT_SECONDS
-        while True:
+        for _ in attempts(WAIT_SECONDS, POLL_SECONDS):
             status = server.status()
             if status is not None and status.get("name") == name and condition(status):
                 self.entries[name] = replace(self.entries[name], id=status["server_id"])
                 return status
             if not server.is_running(pid):
                 raise ServerFailed(server, "its process ended")
-            if time.monotonic() > deadline:
-                raise ServerFailed(server, f"not {awaited} after {WAIT_SECONDS:g} seconds")
-            time.sleep(POLL_SECONDS)
+        raise ServerFailed(server, f"not {awaited} after {WAIT_SECONDS:g} seconds")
 
     def leader(self) -> tuple[str, Status] | None:
         """Ask each server, and return the serving leader's name and status, or None."""
@@ -281,15 +278,13 @@ class LocalZone:
             ServerFailed: a server's process has ended, or there is no leader in time. After a
                 timeout, the error quotes the first server's log.
         """
-        deadline = time.monotonic() + WAIT_SECONDS
-        while time.monotonic() < deadline:
+        for _ in attempts(WAIT_SECONDS, POLL_SECONDS):
             leader = self.leader()
             if leader:
                 return leader
             for name, entry in self.entries.items():
                 if not self.servers[name].is_running(entry.pid):
                     raise ServerFailed(self.servers[name], "its process ended")
-            time.sleep(POLL_SECONDS)
         first = next(iter(self.servers.values()))
         raise ServerFailed(first, f"no leader after {WAIT_SECONDS:g} seconds")
 
@@ -314,9 +309,8 @@ class LocalZone:
                 }
             ),
         )
-        deadline = time.monotonic() + WAIT_SECONDS
         is_unsure = False
-        while True:
+        for _ in attempts(WAIT_SECONDS, POLL_SECONDS):
             leader, status = self.wait_for_leader()
             if name in members(status):
                 return
@@ -327,9 +321,12 @@ class LocalZone:
                 # Another change may be under way, or the leader just left; the member list
                 # above tells whether it was done after all.
                 is_unsure = is_unsure or error.kind is FailureKind.UNKNOWN
-                if not (is_outage(error) or is_unsure) or time.monotonic() > deadline:
+                if not (is_outage(error) or is_unsure):
                     raise
-                time.sleep(POLL_SECONDS)
+                failure = error
+            else:
+                return
+        raise failure
 
     def wait_until_voter(self, name: str) -> None:
         """Wait until the server ``name`` is a voter, and either leads or follows. Record its ID.
@@ -339,15 +336,13 @@ class LocalZone:
         """
         server = self.servers[name]
         pid = self.entries[name].pid
-        deadline = time.monotonic() + WAIT_SECONDS
-        while True:
+        for _ in attempts(WAIT_SECONDS, POLL_SECONDS):
             _, status = self.wait_for_leader()
             # Until the promotion is committed, adding the next server fails and uses up an ID.
             if members(status).get(name, {}).get("voter") and status["configuration_committed"]:
                 break
             if not server.is_running(pid):
                 raise ServerFailed(server, "its process ended")
-            if time.monotonic() > deadline:
-                raise ServerFailed(server, f"no voter after {WAIT_SECONDS:g} seconds")
-            time.sleep(POLL_SECONDS)
+        else:
+            raise ServerFailed(server, f"no voter after {WAIT_SECONDS:g} seconds")
         self.wait(name, "ready", follows)

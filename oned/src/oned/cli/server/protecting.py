@@ -3,13 +3,13 @@
 Each can be repeated.
 """
 
-import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
 from oned.base.errors import JoinError
 from oned.cli.client import Client
+from oned.cli.polling import attempts
 from oned.cli.server import units
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
@@ -79,12 +79,10 @@ def wait_until(
     Raises:
         JoinError: it did not ``what`` within ``WAIT_SECONDS``.
     """
-    deadline = time.monotonic() + WAIT_SECONDS
-    while not condition(status := local_status(config.admin)):
-        if time.monotonic() > deadline:
-            raise JoinError(
-                f"This server did not {what} within {WAIT_SECONDS:g} s. See its log, and repeat"
-                " this command to go on"
-            )
-        time.sleep(_POLL_SECONDS)
-    return status
+    for _ in attempts(WAIT_SECONDS, _POLL_SECONDS):
+        if condition(status := local_status(config.admin)):
+            return status
+    raise JoinError(
+        f"This server did not {what} within {WAIT_SECONDS:g} s. See its log, and repeat"
+        " this command to go on"
+    )

@@ -1,9 +1,9 @@
 """Lets commands that poll the API wait out a failover."""
 
-import time
 from collections.abc import Callable
 
 from oned.cli.client import ClientError
+from oned.cli.polling import attempts
 from oned.cli.terminal import echo
 from oned.model.calls.failures import FailureKind
 
@@ -24,15 +24,12 @@ def through_outages[T](step: Callable[[], T]) -> T:
     after an unknown outcome, so it must only read, be idempotent, or first check what its last
     attempt did.
     """
-    deadline = time.monotonic() + OUTAGE_SECONDS
-    has_warned = False
-    while True:
+    for number in attempts(OUTAGE_SECONDS, POLL_SECONDS):
         try:
             return step()
         except ClientError as error:
-            if not is_outage(error) or time.monotonic() > deadline:
+            if not is_outage(failure := error):
                 raise
-            if not has_warned:
+            if number == 1:
                 echo(f"Retrying for up to {OUTAGE_SECONDS} s: {error}", err=True)
-                has_warned = True
-        time.sleep(POLL_SECONDS)
+    raise failure

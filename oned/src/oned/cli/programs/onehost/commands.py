@@ -1,6 +1,6 @@
 """Builds ``onehost``, and adds the commands that are more than one API call."""
 
-import time
+from functools import partial
 from typing import TYPE_CHECKING
 
 import click
@@ -8,6 +8,7 @@ import click
 from oned.cli.declare.parameters import Argument, Flag, Option
 from oned.cli.declare.program import CLUSTER
 from oned.cli.declare.values import number
+from oned.cli.polling import poll
 from oned.cli.programs.onehost import PROGRAM, STATE
 from oned.cli.programs.onehost.check import check
 from oned.cli.programs.onehost.monitoring import monitoring
@@ -73,12 +74,8 @@ def create(session: Session, typed: inputs.Words) -> None:
 
 def _wait_until_checked(session: Session, oid: int) -> _Element:
     """Poll a host until it leaves INIT or ``CHECK_SECONDS`` pass, and return its XML."""
-    deadline = time.monotonic() + CHECK_SECONDS
-    while True:
-        host = session.document("one.host.info", oid)
-        if STATE(host) != "INIT" or time.monotonic() >= deadline:
-            return host
-        time.sleep(_POLL_SECONDS)
+    read = partial(session.document, "one.host.info", oid)
+    return poll(read, CHECK_SECONDS, _POLL_SECONDS, until=lambda host: STATE(host) != "INIT")
 
 
 def _findings(host: _Element) -> list[str]:

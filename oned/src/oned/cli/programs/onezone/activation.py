@@ -3,12 +3,12 @@
 An imported zone then adopts, or takes over, the existing VMs and images.
 """
 
-import time
 from typing import TYPE_CHECKING
 
 import click
 
 from oned.cli.command import ResourceCommand
+from oned.cli.polling import attempts
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -72,14 +72,12 @@ def activate(
     shown = ""
     for note in answer.iterfind("NOTE"):
         echo(f"Note: {note.text}")
-    deadline = time.monotonic() + (0 if check else wait)
-    while progress := _progress(answer):
+    for number in attempts(0 if check else wait, outages.POLL_SECONDS):
+        answer = answer if number == 1 else ask(check_only=True)
+        if not (progress := _progress(answer)):
+            break
         if progress != shown:
             echo(shown := progress)
-        if time.monotonic() >= deadline:
-            break
-        time.sleep(outages.POLL_SECONDS)
-        answer = ask(check_only=True)
     _conclude(answer, zone)
 
 

@@ -2,7 +2,6 @@
 
 import os
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,6 +17,7 @@ from oned.cli.command import ResourceGroup, argument
 from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import local_time, text
+from oned.cli.polling import attempts
 from oned.cli.programs.onezone import recovery
 from oned.cli.programs.onezone.keys import replace_key
 from oned.cli.terminal import echo, has_terminal, read_stdin_line
@@ -252,15 +252,13 @@ def _follow(read: Callable[[], _Element], progress: Callable[[_Element], str], w
     ``read`` fetches the status. ``progress`` turns it into a line of text, or into "" when the work
     is done. The line is printed whenever it changes.
     """
-    deadline = time.monotonic() + wait
     shown = ""
-    while line := progress(outages.through_outages(read)):
+    for _ in attempts(wait, POLL_SECONDS):
+        if not (line := progress(outages.through_outages(read))):
+            return True
         if line != shown:
             echo(shown := line)
-        if time.monotonic() >= deadline:
-            return False
-        time.sleep(POLL_SECONDS)
-    return True
+    return False
 
 
 @federation.command("status")

@@ -1,11 +1,12 @@
 """``onezone adopt-key`` and ``onezone federation replace-key``."""
 
-import time
+from operator import not_
 from typing import BinaryIO
 
 import click
 
 from oned.cli.command import ResourceCommand
+from oned.cli.polling import poll
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -56,10 +57,8 @@ def replace_key(session: Session, *, wait: int) -> None:
     at its next contact. Unused tokens of this zone stop working.
     """
     zone = session.call("one.federation.replacekey")
-    deadline = time.monotonic() + wait
     echo(f"Zone {zone} has a new key. Back the zone up: earlier backups have the old one.")
-    while (unaware := _unaware(session)) and time.monotonic() < deadline:
-        time.sleep(outages.POLL_SECONDS / 4)
+    unaware = poll(lambda: _unaware(session), wait, outages.POLL_SECONDS / 4, until=not_)
     echo(
         f"These zones have yet to learn it, and accept the old key until then: {unaware}."
         " See 'onezone federation status'."

@@ -3,7 +3,6 @@
 After a restore, the zone compares its database with its hosts and datastores, the sources.
 """
 
-import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
@@ -13,6 +12,7 @@ import click
 
 from oned.cli.command import ResourceCommand
 from oned.cli.confirmation import agrees, confirm_option
+from oned.cli.polling import attempts
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -127,20 +127,17 @@ def _is_confirmed(*, confirm: bool) -> bool:
 
 def _wait_for_comparison(session: Session, zone: int, seconds: int) -> _Element:
     """Return the list of differences once every host has answered or failed, or the time is up."""
-    deadline = time.monotonic() + seconds
-    has_announced = False
-    while True:
+    for number in attempts(seconds, outages.POLL_SECONDS):
         listing = outages.through_outages(partial(session.document, "one.zone.differences", zone))
-        if listing.findtext("STATE") != "COMPARING" or time.monotonic() >= deadline:
+        if listing.findtext("STATE") != "COMPARING" or not seconds:
             return listing
         status = outages.through_outages(partial(session.document, "one.zone.raftstatus"))
         if status.findtext("ACTIVATION") == "inactive":  # It does not ask its hosts.
             echo(f"{status.findtext('ACTIVATION_ADVICE') or 'The zone is inactive'}.", err=True)
             return listing
-        if not has_announced:
+        if number == 1:
             echo("The zone is comparing its database with its hosts.", err=True)
-            has_announced = True
-        time.sleep(outages.POLL_SECONDS)
+    return listing
 
 
 def _show(answer: _Element) -> str:

@@ -3,7 +3,6 @@
 The master either takes the newer accounts from another zone, or rolls all zones back to the backup.
 """
 
-import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
@@ -13,6 +12,7 @@ from oned.cli.command import ResourceCommand
 from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import text
+from oned.cli.polling import attempts
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -41,13 +41,10 @@ def resume(session: Session, roll_back: bool, confirm: bool) -> None:
     if not (confirm or agrees()):
         raise CommandError("Nothing was changed. Confirm on a terminal, or add --confirm.")
     session.call("one.federation.resume", roll_back, differences.findtext("MARK", ""))
-    deadline = time.monotonic() + outages.OUTAGE_SECONDS
-    while True:
+    for _ in attempts(outages.OUTAGE_SECONDS, POLL_SECONDS):
         status = outages.through_outages(lambda: session.document("one.federation.status"))
-        is_busy = status.findtext("RECOVERING") == "1" and not status.findtext("WAITING")
-        if not is_busy or time.monotonic() > deadline:
+        if status.findtext("RECOVERING") != "1" or status.findtext("WAITING"):
             break
-        time.sleep(POLL_SECONDS)
     if status.findtext("RECOVERING") == "1":
         raise CommandError(f"The master is not done: {status.findtext('WAITING') or 'it is busy'}")
     echo(f"Zone {status.findtext('MASTER_ID')} is the master, and takes shared changes again.")

@@ -1,10 +1,9 @@
 """``onezone handover`` and ``onezone promote``: switch from a primary zone to its standby."""
 
-import time
-
 import click
 
 from oned.cli.command import ResourceCommand
+from oned.cli.polling import attempts
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -25,14 +24,14 @@ def handover(session: Session, *, zoneid: str) -> None:
     the standby. Until then, "onezone activate" cancels the handover.
     """
     zone = session.identify(ZONE, zoneid)
-    deadline = time.monotonic() + FLUSH_SECONDS
-    while not outages.through_outages(lambda: session.call("one.zone.handover", zone)):
-        if time.monotonic() > deadline:
-            raise CommandError(
-                "Writes are stopped, but the archive still lacks the last ones. Repeat this"
-                f" command, or cancel the handover with 'onezone activate {zone}'"
-            )
-        time.sleep(outages.POLL_SECONDS / 4)
+    for _ in attempts(FLUSH_SECONDS, outages.POLL_SECONDS / 4):
+        if outages.through_outages(lambda: session.call("one.zone.handover", zone)):
+            break
+    else:
+        raise CommandError(
+            "Writes are stopped, but the archive still lacks the last ones. Repeat this"
+            f" command, or cancel the handover with 'onezone activate {zone}'"
+        )
     echo(f"Zone {zone} is read-only and fully archived. On the standby: onezone promote {zone}")
 
 

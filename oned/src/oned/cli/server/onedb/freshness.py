@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from oned.cli.polling import attempts
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.cli.toolkit.own_zone import local_status
@@ -31,15 +32,12 @@ class Outdated(click.ClickException):
 def wait_until_current(config_path: Path, seconds: float) -> str:
     """Wait for the local server to be up to date. Return why it is not, or an empty string."""
     admin = settings(config_path)[0].admin
-    deadline = time.monotonic() + seconds
-    while True:
+    for _ in attempts(seconds, _POLL_SECONDS):
         status = local_status(admin)
         staleness = status.get("staleness_seconds")
         if staleness is not None and staleness <= STALE_SECONDS:
             return ""
-        if time.monotonic() >= deadline:
-            return CUT_OFF if status else "its server does not run"
-        time.sleep(_POLL_SECONDS)
+    return CUT_OFF if status else "its server does not run"
 
 
 def report(reason: str, *, is_fatal: bool) -> None:
