@@ -4,7 +4,7 @@ import json
 from itertools import groupby
 
 from oned.model.calls.registry import Method, Parameter, Where
-from oned.model.tables.levels import FIRST
+from oned.model.tables.levels import FLOOR
 from oned.resources.catalogue import all_methods
 
 _HEAD = """\
@@ -19,9 +19,7 @@ repeat it: see [Failures](failures.md).
 - **right**: what a caller outside the group oneadmin needs, by permissions or
   [ACL rules](../explanation/users-and-rights.md).
 - **server**: *leader* if a follower forwards the call; *any* if each server answers from its own
-  data.
-- **level**: the lowest [zone level](glossary.md) that has the method. It matters only during an
-  upgrade."""
+  data."""
 
 OWN = "(not in OpenNebula)"
 """Ends the summary of each method that OpenNebula lacks."""
@@ -47,17 +45,16 @@ def build_calls() -> str:
     parts = [_HEAD.format(theirs=len(methods) - ours, ours=ours, mark=OWN)]
     for resource, group in groupby(methods, key=_resource):
         parts.append(
-            f"\n## {resource}\n\n| method | parameters | right | server | level | |"
-            "\n|---|---|---|---|---|---|"
+            f"\n## {resource}\n\n| method | parameters | right | server | |\n|---|---|---|---|---|"
         )
         for method in group:
+            since = f". Needs zone level {method.level:d}" if method.level > FLOOR else ""
             cells = (
                 f"`{method.name}`",
                 ", ".join(map(_shown, method.parameters)),
                 ", ".join(method.rights),
                 "leader" if method.where is Where.LEADER else "any",
-                str(method.level) if method.level > FIRST else "",
-                method.help,
+                method.help + since,
             )
             parts.append(f"| {' | '.join(cells)} |")
     return "\n".join(parts) + "\n"

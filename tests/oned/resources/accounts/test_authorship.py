@@ -101,7 +101,7 @@ def test_a_persistent_copy_takes_no_path_from_extra_attributes(zone):
 
 
 @pytest.mark.parametrize("way", [clone, chown])
-def test_user_inputs_of_an_earlier_release_set_nothing_for_an_administrator(zone, way):
+def test_stored_user_inputs_without_an_author_set_nothing_for_an_administrator(zone, way):
     oid = zone.template("", ALICE)
     with zone.draft() as draft:
         draft.edit(VmTemplate, oid).template.merge(Template.parse(INPUT))
@@ -220,7 +220,7 @@ def test_a_tenant_hides_nothing_in_the_template_of_an_image_app(zone):
 
 
 @pytest.mark.parametrize("more", PRIVILEGED)
-def test_a_tenants_app_of_an_earlier_release_is_not_exported_even_after_chown(zone, more):
+def test_a_tenants_stored_app_with_privileged_settings_is_not_exported_even_after_chown(zone, more):
     app = zone.publish("", ALICE)
     with zone.draft() as draft:
         draft.edit(App, app).apptemplate64 = encoded(more)

@@ -131,13 +131,6 @@ def former(driver):
     return zone
 
 
-def test_a_zone_that_can_be_rolled_back_only_disables(former):
-    former.decide(suspensions.suspend, 2, "carol")
-    user = User.load(former, 2)
-    assert (user.is_locked_out, user.groups) == (True, {1})
-    assert "AUTH_SUSPENDED" not in user.template
-
-
 def test_an_upgrade_shortens_the_tokens_from_before_an_account_was_linked(former):
     now = former.now
     expiries = [NEVER, now + 10**8, now + 60]

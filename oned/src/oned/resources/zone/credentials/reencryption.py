@@ -4,8 +4,8 @@ A data migration for each table replaces the encrypted attributes in its rows. W
 re-encrypts a protected zone's credentials. Each zone of a federation has its own key, and so
 rewrites its own copies of the shared rows.
 
-The migrations also run once at the upgrade that brings them. Earlier releases left values under
-replaced keys, and guests' passwords unprotected.
+The migrations also run when a zone below the floor is converted. It may have values under replaced
+keys, and guests' passwords unprotected.
 """
 
 from collections.abc import Collection, Iterable

@@ -28,7 +28,7 @@ class Answer(TypedDict):
     Attributes:
         history: empty without usable data, and in an inactive copy such as the one that asks. None
             if the server does not report it.
-        applied: its last entry. Earlier releases report neither this nor the next.
+        applied: its last entry. An original that runs an old release omits this and the next.
         archive_seconds: its ARCHIVE/INTERVAL.
         last: the term and index at which its log ends, for ``onedb recover``.
     """
