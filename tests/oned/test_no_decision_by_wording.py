@@ -52,6 +52,7 @@ ALLOWED = {
         "server/installation/checks.py": (1, "it reads ufw's output"),
         "server/probes/names.py": (2, "the phrase is a code"),
         "storage/engine.py": (1, "this error of sqlite3 has only its text"),
+        "storage/locations.py": (1, "obstore's errors have the HTTP status only in their text"),
     },
     "operator/src/onezone_operator": {
         "plugin/topics.py": (2, "a topic's title is its key"),

@@ -225,20 +225,41 @@ class Bucket:
         If the stored object has another size than the file, it is deleted and ``StorageError`` is
         raised.
         """
-        import obstore  # noqa: PLC0415 - 10 MB that no other command needs
-
         store = self._store()
         if not replace and self._size(store) is not None:
             raise StorageError(f"{self._url(self.key)} exists: choose another name, or -f")
         size = path.stat().st_size
         with self._translated("store"):
-            obstore.put(store, self.key, path, chunk_size=PART_BYTES, max_concurrency=PARTS_AT_ONCE)
+            self._upload(store, path)
         stored = self._size(store)
         if stored != size:
             self.delete()
             raise StorageError(
                 f"{self._url(self.key)} has {stored or 0} bytes after {size} were stored"
             )
+
+    def _upload(self, store: S3Store, path: Path) -> None:
+        """Upload a file. If the store calls that a bad request, try again with checksums.
+
+        A bucket with Object Lock demands them, and some other stores refuse them. If they help,
+        the shared client sends them from then on.
+        """
+        import obstore  # noqa: PLC0415 - 10 MB that no other command needs
+        from obstore.exceptions import GenericError  # noqa: PLC0415
+
+        def send(client: S3Store) -> None:
+            obstore.put(
+                client, self.key, path, chunk_size=PART_BYTES, max_concurrency=PARTS_AT_ONCE
+            )
+
+        try:
+            send(store)
+        except GenericError as error:
+            if "400 Bad Request" not in str(error) or "checksum_algorithm" in store.config:
+                raise
+            summing = self._connect(checksum_algorithm="SHA256")
+            send(summing)
+            self._client[:] = [summing]
 
     def fetch(self, path: Path) -> None:
         """Download this object to ``path``.
@@ -335,9 +356,9 @@ class Bucket:
             self._client.append(self._connect())
         return self._client[0]
 
-    def _connect(self) -> S3Store:
+    def _connect(self, **more: str) -> S3Store:
         """Build an S3 client with the region, endpoint, CA and credentials from the ``AWS_*``
-        variables.
+        variables, and ``more`` settings.
         """
         from obstore.store import S3Store  # noqa: PLC0415
 
@@ -357,6 +378,7 @@ class Bucket:
                 raise StorageError(f"AWS_CA_BUNDLE cannot be read: {error.strerror}") from None
         settings: dict[str, Any] = {
             **credentials,
+            **more,
             "region": region,
             "virtual_hosted_style_request": False,
             # Not every store has the bulk request (POST /?delete).
