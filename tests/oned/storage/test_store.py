@@ -234,6 +234,23 @@ def test_checkpoint_leaves_no_rest_while_nobody_writes(store, tmp_path):
     without_wal.close()
 
 
+def test_a_log_that_restarts_during_a_checkpoint_is_left_to_the_next_one(store):
+    """Before 3.51.3, SQLite can lose its new frames if this checkpoint copies any."""
+    indexes = iter(range(2, 9))
+
+    def commit(_statement=""):
+        index = next(indexes)
+        store.write(write(entry(index, f"name-{index}"), apply_to=index))
+
+    commit()
+    assert store.checkpoint()
+    store._engine._checkpointer.set_trace_callback(commit)
+    assert not store.checkpoint()
+    # Now the log has uncopied frames and cannot restart, so nothing is held back.
+    commit()
+    assert store.checkpoint()
+
+
 def test_write_ahead_log_is_used_again_after_a_whole_checkpoint(store, tmp_path):
     wal = tmp_path / "one.db-wal"
     index = 2

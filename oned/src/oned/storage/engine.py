@@ -257,6 +257,7 @@ class SQLiteEngine:
         writer.execute(f"PRAGMA journal_size_limit={WAL_BYTES}")
         self._checkpointer = self.connect()
         self._checkpointer.execute("PRAGMA synchronous=NORMAL")
+        self._watcher = self.connect()
         self._wal = os.open(self._beside("-wal"), os.O_RDWR | os.O_CREAT)
         # Not closed before SQLite's own: closing any descriptor of the file releases all locks that
         # this process has on it (sqlite.org/howtocorrupt, 2.2).
@@ -268,6 +269,7 @@ class SQLiteEngine:
             raise DatabaseDamaged(f"the database {self.path} is damaged: {verdict}")
         for statement in tables.CREATE:
             writer.execute(statement)
+        self._checkpointed_version = self._data_version()
         self._preallocate_wal()
         self._sync_directory()
         return writer
@@ -400,10 +402,34 @@ class SQLiteEngine:
         Raises:
             OSError: the database file cannot be synced.
         """
-        _, frames, copied = self._checkpointer.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
+        with self._guarding_against_restart():
+            result = self._checkpointer.execute("PRAGMA wal_checkpoint(PASSIVE)")
+            _, frames, copied = result.fetchone()
         # SQLite syncs only in the last checkpoint before a restart, for which writes have to wait.
         self._sync(self._data)
         return bool(frames == copied)
+
+    @contextlib.contextmanager
+    def _guarding_against_restart(self) -> Iterator[None]:
+        """Keep the checkpoint in the block safe from a commit that restarts the write-ahead log.
+
+        Before 3.51.3, SQLite may then count the new frames as copied, and lose them (its
+        "WAL-reset bug"). Only a log that is copied entirely can restart, so there is no danger
+        after a commit since the last checkpoint. Otherwise, hold a read transaction: it prevents
+        the restart of a log with uncopied frames, and any copying from a log without them.
+        """
+        self._watcher.execute("BEGIN")
+        try:
+            if self._data_version() != self._checkpointed_version:
+                self._watcher.rollback()  # A reader would hold back what is committed meanwhile.
+            yield
+        finally:
+            self._watcher.rollback()
+            self._checkpointed_version = self._data_version()
+
+    def _data_version(self) -> int:
+        """Return a number that differs after each commit."""
+        return int(self._watcher.execute("PRAGMA data_version").fetchall()[0][0])
 
     def erase_wal(self) -> bool:
         """Checkpoint and zero the write-ahead log. Return False if a reader is using it."""
