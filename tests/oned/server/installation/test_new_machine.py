@@ -1,5 +1,6 @@
 """How a new server fits itself to its machine, and what it refuses."""
 
+import re
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_interface
 from pathlib import Path
@@ -114,3 +115,15 @@ def test_each_check_can_be_ignored():
     with pytest.raises(JoinError, match=r"ready:\n  clock: late\nNothing was changed"):
         checks.require(faults, ["disk"])
     assert checks.require(faults, ["disk", "clock"]) == ["full", "late"]
+
+
+@pytest.mark.parametrize(
+    ("firewall", "answer"), [("firewall-cmd", "running"), ("ufw", "Status: active")]
+)
+def test_no_advice_opens_the_admin_port(tmp_path, monkeypatch, firewall, answer):
+    (tmp_path / firewall).write_text(f"#!/bin/sh\necho {answer}\n")
+    (tmp_path / firewall).chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    config = parse_config(default_text(), path=PATH)
+    *_, advice = checks.doubts(config, checks.ports_of(config, has_authority=True))
+    assert re.findall(r"\d+", advice) == ["2633", "2635", "2637"]

@@ -227,7 +227,7 @@ def _check(machine: Layout, floating: Floating, host: str, choices: Choices) -> 
         *checks.of_date(datetime.now(UTC), installed),
         *checks.of_disk(machine.environment.var),
     ]
-    for warning in (*checks.require(faults, choices.ignored), *checks.doubts(ports)):
+    for warning in (*checks.require(faults, choices.ignored), *checks.doubts(config, ports)):
         echo(f"Warning: {warning}", err=True)
 
 

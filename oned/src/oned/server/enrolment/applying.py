@@ -172,7 +172,7 @@ def check(
                 network.require_unassigned(floating, network.observe_interfaces())
             yield from checks.of_link(floating)
 
-    return [*checks.require(faults(), ignored), *checks.doubts(ports)]
+    return [*checks.require(faults(), ignored), *checks.doubts(config, ports)]
 
 
 def install(

@@ -207,15 +207,18 @@ def of_disk(var: Path) -> Iterator[Fault]:
         )
 
 
-def doubts(ports: Iterable[tuple[str, int]]) -> Iterator[str]:
-    """Yield a warning if the clock is not synchronized, and if a firewall may block these ports."""
+def doubts(config: Config, ports: Iterable[tuple[str, int]]) -> Iterator[str]:
+    """Yield a warning if the clock is not synchronized, and if a firewall may block these ports.
+
+    The admin port is left out: it asks for no login, and no other server calls it.
+    """
     if ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(_TIMEX_BYTES)) == _TIME_ERROR:
         yield (
             f"this machine's clock, now {datetime.now(UTC):%Y-%m-%d %H:%M} UTC, is not"
             f" synchronized. The servers' clocks must stay within {TOLERANCE_SECONDS:g} seconds:"
             " run 'timedatectl set-ntp true'."
         )
-    numbers = [str(port) for _, port in ports]
+    numbers = [str(port) for _, port in ports if port != config.admin.port]
     if _output("firewall-cmd", "--state").strip() == "running":
         allowed = _output("firewall-cmd", "--list-ports").split()
         if closed := [f"--add-port={port}/tcp" for port in numbers if f"{port}/tcp" not in allowed]:
