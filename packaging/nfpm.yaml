@@ -32,6 +32,7 @@ contents:
   - {src: man/man8/*, dst: /usr/share/man/man8/}
   - {src: units/*, dst: /usr/lib/systemd/system/}
   - {src: wants, dst: /usr/lib/systemd/system/opennebula.service.wants, type: tree}
+  - {src: needrestart.conf, dst: /etc/needrestart/conf.d/onezone.conf, type: config|noreplace}
   # Python and OpenSSL look for time zones and CAs below their own folder.
   # Without a mode, nfpm turns a link to a folder into a folder.
   - {dst: /usr/lib/one/python/share/zoneinfo, src: /usr/share/zoneinfo, type: symlink, file_info: {mode: 0777}}

@@ -11,12 +11,12 @@ from lab.goprograms import NotBuilt
 from tests.hosts import debian
 from tools import commands
 
-RELEASE = "0.6"
+RELEASE = history.LAST_RELEASE
 _PLACE = debian.CACHE / f"onezone-{history.RELEASES[RELEASE]}.deb"
 
 
 def package() -> Path:
-    """Return the package, which is for Debian 12.
+    """Return the package.
 
     Raises:
         NotBuilt: it is not there yet.
@@ -33,7 +33,7 @@ def main() -> None:
     _PLACE.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=_PLACE.parent) as checkout:
         history.extract(history.RELEASES[RELEASE], Path(checkout))
-        builder = (sys.executable, "-m", "tools.artifacts.packages", "--only", "12")
+        builder = (sys.executable, "-m", "tools.artifacts.packages", "--only", "deb")
         own = os.environ | {"PYTHONPATH": f"{checkout}/oned/src"}
         commands.run("env", "-C", checkout, *builder, env=own, quiet=True)
         (built,) = Path(checkout, "dist").glob("*.deb")

@@ -131,7 +131,8 @@ def test_the_rpm_declares_what_it_needs_and_owns_no_folder_of_the_system(
     assert machine.shell("rpm --checksig /mnt/1.rpm") == "/mnt/1.rpm: digests OK\n"
     paths = machine.shell("rpm -qlp /mnt/1.rpm").splitlines()
     own = r"/usr/((bin|share/man/man.)/one.*|(lib|share)/one(/.*)?|lib/systemd/system/opennebula.*)"
-    assert [path for path in paths if not re.fullmatch(own, path)] == []
+    others = [path for path in paths if not re.fullmatch(own, path)]
+    assert others == ["/etc/needrestart/conf.d/onezone.conf"]
 
     # What the next test finds in the .deb holds for the .rpm too.
     machine.shell("rpm -i --nodeps --noscripts /mnt/1.rpm; dpkg-deb --control /mnt/1.deb /tmp/deb")
@@ -158,7 +159,7 @@ def test_the_files_suit_debian_11_and_need_no_compiling(built: Path, tmp_path: P
 
     assert {it.stat().st_mode & 0o7777 for it in files} == {0o644, 0o755}
     sources = [it for it in files if it.suffix == ".py"]
-    compiled = (it.parent / "__pycache__" / f"{it.stem}.cpython-314.pyc" for it in sources)
+    compiled = (it.parent / "__pycache__" / f"{it.stem}.cpython-315.pyc" for it in sources)
     assert [it for it in compiled if not it.exists()] == []
     assert [it for it in files if str(packages.SOURCE.parent).encode() in it.read_bytes()] == []
     python = tmp_path / PYTHON.lstrip("/")

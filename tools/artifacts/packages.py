@@ -143,6 +143,7 @@ def _install_units(root: Path) -> None:
     for unit in EVERY_START:
         (root / "wants" / unit).symlink_to(f"../{unit}")
     shutil.copy2(SOURCE / "nightly-backup", root / "usr/lib/one")
+    shutil.copy2(SOURCE / "needrestart.conf", root)
 
 
 def _install_scripts(folder: Path) -> None:
@@ -171,12 +172,7 @@ def _pack(root: Path, kind: str, version: str, revision: int, effort: int) -> Pa
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument(
-        "--only",
-        choices=FORMATS,
-        type=lambda word: "deb" if word in ("11", "12", "13") else word,
-        help="one format; a release of Debian, such as 12, means deb",
-    )
+    parser.add_argument("--only", choices=FORMATS, help="one format")
     parser.add_argument("--revision", type=int, default=1, help="of the package, 1 unless given")
     given = parser.parse_args()
     for package in build([given.only] if given.only else FORMATS, [given.revision]).values():
