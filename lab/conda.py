@@ -1,6 +1,6 @@
 """Installs the programs that tests take from conda-forge, because Debian 12 lacks them.
 
-``python -m lab.conda PROGRAM...`` installs each into the user's cache, with micromamba.
+``python -m lab.conda PACKAGE...`` installs each into the user's cache, with micromamba.
 """
 
 import os
@@ -11,35 +11,41 @@ from pathlib import Path
 
 from lab import goprograms
 from lab.goprograms import NotBuilt
+from oned.agent.protocol import oldest
 
 VERSIONS = {
     "cosign": "3.0.4",
-    "python": "3.9",
+    "etcd": "3.4.16",
+    "kubernetes-helm": oldest.HELM.number,
+    "kubernetes-server": oldest.KUBERNETES.number,
+    "python": oldest.PYTHON.number,
     "traefik": "3.7.1",
 }
-"""Each program is in the package of the same name."""
+"""By package."""
+_PROGRAMS = {"kubernetes-helm": "helm", "kubernetes-server": "kube-apiserver"}
+"""The main program of each package that is not named after it."""
 CACHE = goprograms.CACHE.parent / "conda"
 
 
 def binary(name: str) -> Path:
-    """Return the program's path.
+    """Return the path of a package's main program.
 
     Raises:
         NotBuilt: it is not installed.
     """
-    path = _prefix(name) / "bin" / name
+    path = _program(name)
     if not path.exists():
         raise NotBuilt(f"{name} is not installed yet: make prepare")
     return path
 
 
 def install(name: str) -> None:
-    """Install a program unless it is there.
+    """Install a package unless it is there.
 
     Raises:
         NotBuilt: micromamba is missing, or has failed.
     """
-    if (_prefix(name) / "bin" / name).exists():
+    if _program(name).exists():
         return
     if shutil.which("micromamba") is None:
         raise NotBuilt(f"{name} comes from conda-forge, and micromamba is not on the PATH")
@@ -49,6 +55,10 @@ def install(name: str) -> None:
     command = ["micromamba", "create", *options, f"--prefix={_prefix(name)}", package]
     if subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode:
         raise NotBuilt(f"micromamba could not install {package}")
+
+
+def _program(name: str) -> Path:
+    return _prefix(name) / "bin" / _PROGRAMS.get(name, name)
 
 
 def _prefix(name: str) -> Path:

@@ -1,6 +1,7 @@
 """A private MariaDB server, with its data, socket and settings in one directory.
 
 With ``ONEZONE_MYSQL=<directory of mysqld, mysql and mysqldump>`` it is Oracle's MySQL instead.
+Under ``lab.oldest`` it is Debian 11's MariaDB.
 """
 
 import os
@@ -11,12 +12,13 @@ import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 import pymysql
 
+from lab import oldest
 from lab.goprograms import NotBuilt
 from lab.processes import BenchmarkError, Child, wait_until
 from oned.cli.server.local_zone import LocalZone
@@ -40,8 +42,9 @@ class Distribution:
     install_options: tuple[str, ...]
     server_options: tuple[str, ...]
     dump_options: tuple[str, ...] = ()
+    launcher: tuple[str, ...] = ()
 
-    def command(self, name: str) -> tuple[str, str]:
+    def command(self, name: str) -> tuple[str, ...]:
         """One of its programs, without this machine's settings.
 
         Raises:
@@ -52,7 +55,7 @@ class Distribution:
             raise NotBuilt(
                 f"{name} is not in {self.path}: apt-get install mariadb-server-core mariadb-client"
             )
-        return found, "--no-defaults"
+        return *self.launcher, found, "--no-defaults"
 
 
 if _path := os.environ.get("ONEZONE_MYSQL"):
@@ -79,6 +82,15 @@ else:
         ),
         server_options=("--innodb-log-file-size=32M", "--aria-pagecache-buffer-size=1M"),
     )
+    if oldest.IS_CHOSEN:
+        _root = oldest.debian()
+        DISTRIBUTION = replace(
+            DISTRIBUTION,
+            path=f"{_root}/usr/sbin:{_root}/usr/bin",
+            install_options=(*DISTRIBUTION.install_options, f"--basedir={_root}/usr"),
+            server_options=(*DISTRIBUTION.server_options, f"--basedir={_root}/usr"),
+            launcher=("env", f"LD_LIBRARY_PATH={_root / oldest.LIBRARIES}"),
+        )
 
 
 class MariaDB:

@@ -2,7 +2,7 @@
 
 They are local processes on loopback, with their own certificates. Tests and benchmarks use them
 when the API server's own behaviour matters: versions, conflicts, watches, admission, RBAC and
-audit. The binary is the same as in the test cluster's nodes.
+audit. The binary is the same as in the test cluster's nodes, unless the oldest version is chosen.
 """
 
 import functools
@@ -16,6 +16,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
+from lab import oldest
 from lab.goprograms import KUBERNETES
 from lab.operatorlab.identities import Identities
 from lab.processes import BenchmarkError, Child, free_ports, wait_until
@@ -51,6 +52,7 @@ class ApiServer:
         audit: whether to log every request, for ``requests``.
         directory: for its files; a temporary one by default.
         service_networks: the Services' network, or one of each IP family separated by a comma.
+        is_oldest: run the oldest supported Kubernetes.
     """
 
     def __init__(
@@ -60,7 +62,9 @@ class ApiServer:
         audit: bool = True,
         directory: Path | None = None,
         service_networks: str = "10.96.0.0/16",
+        is_oldest: bool = oldest.IS_CHOSEN,
     ) -> None:
+        self._is_oldest = is_oldest
         self._service_networks = service_networks
         self._scratch = None if directory else tempfile.TemporaryDirectory(prefix="apiserver-")
         self.directory = directory or Path(self._scratch.name if self._scratch else "")
@@ -74,7 +78,7 @@ class ApiServer:
 
     def __enter__(self) -> Self:
         try:
-            self._start(KUBERNETES.binary())
+            self._start()
         except BaseException:
             self.stop()
             raise
@@ -88,9 +92,10 @@ class ApiServer:
     ) -> None:
         self.stop()
 
-    def _start(self, kube: Path) -> None:
+    def _start(self) -> None:
         for name in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"):
-            (self.directory / name).symlink_to(kube)
+            program = oldest.kubernetes(name) if self._is_oldest else KUBERNETES.binary()
+            (self.directory / name).symlink_to(program)
         etcd, peer, port = free_ports(3)
         store = f"http://127.0.0.1:{etcd}"
         self.url = f"https://127.0.0.1:{port}"

@@ -9,10 +9,13 @@ from typing import Any
 import yaml
 
 from lab.goprograms import HELM
+from lab.oldest import IS_CHOSEN as IS_OLDEST
+from oned.agent.protocol import oldest
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "charts" / "onezone-operator"
 RENDER_SECONDS = 50
+KUBE_VERSION = oldest.KUBERNETES.number if IS_OLDEST else "1.35"
 
 
 def render(release: str, namespace: str, *settings: str) -> list[dict[str, Any]]:
@@ -22,7 +25,7 @@ def render(release: str, namespace: str, *settings: str) -> list[dict[str, Any]]
     options = [word for setting in settings for word in ("--set", setting)]
     done = subprocess.run(
         [
-            helm, "template", release, chart, "-n", namespace, "--kube-version", "1.35",
+            helm, "template", release, chart, "-n", namespace, "--kube-version", KUBE_VERSION,
             *options,
         ],
         capture_output=True,

@@ -1,6 +1,7 @@
 """spec.profile with a real API server's defaults and field managers."""
 
 import json
+import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -79,7 +80,7 @@ def test_a_false_in_a_chart_of_helm_3_does_not_win(lab: Lab, tmp_path: Path):
     (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: zone, version: 1.0.0}")
     (tmp_path / "templates" / "zone.yaml").write_text(json.dumps(zone(namespace, PROFILE | OFF)))
     login = lab.api.kubeconfig("profile", groups=("system:masters",))
-    helm = [HELM.binary(), f"--kubeconfig={login}", "-n", namespace]
+    helm = [shutil.which("helm") or HELM.binary(), f"--kubeconfig={login}", "-n", namespace]
     operator = lab.operator(namespace, namespaces=namespace, steady_seconds="1")
     try:
         subprocess.run([*helm, "install", "zone", tmp_path], check=True, capture_output=True)

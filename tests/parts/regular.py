@@ -92,7 +92,8 @@ SYSTEM = (
     ),
     Part(
         "programs",
-        "unit tests that need Helm, actionlint, promtool, OpenSSH, Zensical or libvirt's schema",
+        "unit tests that need Helm, actionlint, promtool, OpenSSH, Zensical or libvirt's schema; "
+        "the oldest Kubernetes accepts the chart and the examples",
         (
             "tests/oned/cli/test_shared_files.py",
             "tests/oned/model/test_encryption.py",
@@ -106,6 +107,7 @@ SYSTEM = (
         needs=(
             "OpenSSH",
             "Helm",
+            "oldest Kubernetes",
             "Prometheus",
             "host lab",
             "ShellCheck",

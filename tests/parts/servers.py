@@ -250,4 +250,19 @@ SERVERS = (
         needs=("Helm", "API server", "cert-manager", "kstatus", "Lua"),
         inputs=(*OPERATOR, "examples", "go-programs"),
     ),
+    Part(
+        "old-programs",
+        "with the oldest versions: `apiserver` on Kubernetes and Helm, the queries on SQLite, the "
+        "copy and the import on MariaDB; a restic that is too old",
+        ("tests/oldest/",),
+        command=" ".join(
+            (
+                "-m lab.oldest pytest -q -n2 --hypothesis-profile=ci tests/oldest tests/apiserver",
+                "tests/oned/storage tests/oned/model tests/oned/resources tests/oned/importing",
+                *files("tests/oned/processes", "demo zone_with_mysql"),
+            )
+        ),
+        needs=("network tools", "host lab", "API server", "cert-manager", "oldest programs"),
+        inputs=(*OPERATOR, *METHODS, "database", "import", "examples", "oldest-versions"),
+    ),
 )

@@ -6,6 +6,7 @@ from importlib import import_module
 from tools import commands
 
 GENERATORS = (
+    "versions",
     "tables",
     "plugin",
     "onedb",

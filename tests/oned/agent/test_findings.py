@@ -31,6 +31,25 @@ def test_versions_of_programs():
     assert old.startswith("util-linux 2.9 is too old")
 
 
+def test_an_old_restic_is_named():
+    (old,) = setup.restic("restic 0.12.1 compiled with go1.18.1 on linux/amd64")
+    assert old.startswith("restic 0.12 is too old. Upgrade it to 0.14 or later")
+    assert not list(setup.restic("restic 0.14.0 compiled with go1.19.8 on linux/amd64"))
+    assert not list(setup.restic(""))
+
+
+@pytest.mark.parametrize(
+    ("libvirt", "qemu", "old"),
+    [("7.0.0", "5.2.0", []), ("6.10.0", "4.2.1", ["libvirt 6.10", "QEMU 4.2"])],
+)
+def test_versions_of_a_hypervisor(libvirt, qemu, old):
+    versions = f"Running hypervisor: QEMU {qemu}\nRunning against daemon: {libvirt}"
+    account = Account("oneadmin", "oneadmin", 9869, 9869, frozenset(), frozenset())
+    host = Setup(account, "node1", Libvirt("<none/>", versions, "libvirtd"), None, False, {})
+    findings = setup.hypervisor(host, "kvm", "/var/lib/one/datastores")
+    assert [it.partition(" is too old")[0] for it in findings] == old
+
+
 def test_a_closed_kvm_device_needs_a_group_and_no_module():
     found = readiness.Virtualization({"qemu"}, ["svm"], is_kvm_closed=True, install_qemu="")
     assert readiness.virtualization("qemu", found) == []

@@ -159,6 +159,8 @@ class _Checking:
         findings = []
         for program in need["programs"]:
             findings += await _findings(self._health.require_program(program))
+        if "restic" in need["programs"]:
+            findings += setup.restic(await self._health.version("restic", "version"))
         if path := need["directory"]:
             space = await self._mounts.space(path)
             facts = await self._mounts.read(self._health.directory, path, SPACE_SECONDS)

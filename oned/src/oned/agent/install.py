@@ -13,6 +13,7 @@ import tempfile
 from pathlib import Path
 
 PYTHON_MIN = (3, 9)
+"""Written by ``make generate``, from ``protocol.oldest``."""
 
 
 def install(target: Path, files: "dict[str, str]") -> None:

@@ -17,6 +17,7 @@ import pymysql
 from pymysql.constants import CLIENT, CR, ER
 from pymysql.cursors import SSCursor
 
+from oned.agent.protocol import oldest
 from oned.base.clock_and_rng import SYSTEM
 from oned.base.errors import DatabaseFailed, DatabaseFull, StorageError
 from oned.config.settings import DatabaseSettings
@@ -266,7 +267,7 @@ class MySQL:
         if collation is None:
             raise StorageError(
                 f"the schema {self.name} cannot tell names apart that differ in case or in spaces:"
-                " MariaDB 10.2, MySQL 8.0.17 or later is needed"
+                f" {oldest.MARIADB}, {oldest.MYSQL} or later is needed"
             )
         self._collation = collation
 

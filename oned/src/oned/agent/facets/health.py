@@ -87,8 +87,8 @@ class Health(Protocol):
     async def setup(self) -> Setup:
         """Return how the host is installed: its account, libvirt, AppArmor and firmware."""
 
-    async def version(self, program: str) -> str:
-        """Return the first line of a program's ``--version``, or "" if it is not installed."""
+    async def version(self, program: str, option: str = "--version") -> str:
+        """Return the first line of what a program prints for ``option``; "" if it is missing."""
 
     def has_apparmor(self) -> bool: ...
 

@@ -8,12 +8,10 @@ from posixpath import dirname
 from xml.etree import ElementTree as ET
 
 from oned.agent.facets.health import Account, Libvirt, Setup
-from oned.agent.protocol import requirements
+from oned.agent.protocol import oldest, requirements
 from oned.agent.protocol.checks import Identity
 
 QEMU_CONF = requirements.QEMU_CONF
-LIBVIRT_MIN = (7, 0)
-UTIL_LINUX_MIN = (2, 33)
 MIGRATION_PORTS = range(49152, 49216)
 """libvirt's default."""
 
@@ -28,11 +26,16 @@ def programs(versions: Mapping[str, str]) -> Iterator[str]:
 
     ``versions`` has the first line of ``--version`` for each key of ``PROGRAMS``.
     """
-    if (version := _version(r"util-linux ", versions["setpriv"])) and version < UTIL_LINUX_MIN:
-        yield _too_old("util-linux", version, UTIL_LINUX_MIN)
+    yield from _too_old(oldest.UTIL_LINUX, _version("util-linux ", versions["setpriv"]))
     for program in ("tar", "cp"):
         if versions[program] and PROGRAMS[program] not in versions[program]:
             yield f"{program} is not from {PROGRAMS[program]}, so copies may fail. Install that"
+
+
+def restic(version: str) -> Iterator[str]:
+    """Yield a finding if ``version``, the output of ``restic version``, names an old one."""
+    for finding in _too_old(oldest.RESTIC, _version("restic ", version)):
+        yield f"{finding}, or it cannot open the repositories that a newer one has created"
 
 
 def hypervisor(setup: Setup, role: str, location: str, linked: Sequence[str] = ()) -> Iterator[str]:
@@ -45,8 +48,8 @@ def hypervisor(setup: Setup, role: str, location: str, linked: Sequence[str] = (
     if setup.is_selinux_enforcing:
         yield requirements.SELINUX_ENFORCES
     if setup.libvirt:
-        if (version := libvirt_version(setup.libvirt.versions)) and version < LIBVIRT_MIN:
-            yield _too_old("libvirt", version, LIBVIRT_MIN)
+        yield from _too_old(oldest.LIBVIRT, libvirt_version(setup.libvirt.versions))
+        yield from _too_old(oldest.QEMU, _qemu_version(setup.libvirt.versions))
         yield from _ownership(setup, setup.libvirt)
         yield from _confinement(setup, setup.libvirt, [location, *linked])
 
@@ -78,7 +81,7 @@ def identity(hostname: str, libvirt: Libvirt) -> Identity:
     return Identity(
         uuid=_host(libvirt).findtext("uuid", ""),
         hostname=hostname,
-        qemu=list(_version("hypervisor: QEMU ", libvirt.versions)),
+        qemu=list(_qemu_version(libvirt.versions)),
         confinement=_model(libvirt),
     )
 
@@ -86,6 +89,11 @@ def identity(hostname: str, libvirt: Libvirt) -> Identity:
 def libvirt_version(versions: str) -> tuple[int, ...]:
     """Return (major, minor) from the output of ``virsh version --daemon``, or () if absent."""
     return _version("daemon: ", versions)
+
+
+def _qemu_version(versions: str) -> tuple[int, ...]:
+    """Return QEMU's (major, minor) from the output of ``virsh version --daemon``, or ()."""
+    return _version("hypervisor: QEMU ", versions)
 
 
 def migration_ports(qemu_conf: str | None) -> range:
@@ -208,7 +216,7 @@ def _version(before: str, text: str) -> tuple[int, ...]:
     return tuple(map(int, match.groups())) if match else ()
 
 
-def _too_old(name: str, version: tuple[int, ...], least: tuple[int, ...]) -> str:
-    """Return the finding that a package's version is below ``least``."""
-    has, needs = (".".join(map(str, it)) for it in (version, least))
-    return f"{name} {has} is too old. Upgrade it to {needs} or later"
+def _too_old(least: oldest.Oldest, version: tuple[int, ...]) -> Iterator[str]:
+    """Yield a finding if a program's version is known, and below ``least``."""
+    if version and version < least.version:
+        yield f"{least._replace(version=version)} is too old. Upgrade it to {least.number} or later"

@@ -7,7 +7,7 @@ replies. Without br_netfilter, replies are lost but nothing is opened.
 Packets in a connection's original direction always go through the rules. A change therefore cuts
 exactly the connections that it no longer allows.
 
-The script must load with every version from ``rulesets.NFTABLES_MIN``.
+The script must load with every version from ``protocol.oldest.NFTABLES``.
 """
 
 from __future__ import annotations

@@ -84,15 +84,15 @@ class _Health:
             is_selinux_enforcing=_text("/sys/fs/selinux/enforce") == "1",
         )
 
-    async def version(self, program: str) -> str:
-        """Return the first line of a program's ``--version``, or "" if it is not installed.
+    async def version(self, program: str, option: str = "--version") -> str:
+        """Return the first line of what a program prints for ``option``; "" if it is missing.
 
         If the program fails, return its error message.
         """
         if not programs.is_installed(program):
             return ""
         try:  # Without setpriv, which may be the program that is too old.
-            output = await programs.run(program, "--version", outlives_agent=True)
+            output = await programs.run(program, option, outlives_agent=True)
         except programs.ProgramFailed as error:
             output = str(error)
         return output.partition("\n")[0]

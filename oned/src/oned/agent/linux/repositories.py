@@ -20,7 +20,7 @@ from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.repositories import Archive, Archives, StoredFile
 from oned.agent.linux import buckets, files, programs, remote
 from oned.agent.linux.programs import ProgramFailed
-from oned.agent.protocol import Space
+from oned.agent.protocol import Space, oldest
 from oned.agent.protocol.repositories import Repository
 from oned.agent.system import Lock
 
@@ -285,6 +285,11 @@ class _Restic(_Server):
         try:
             return await self._run("restic", command, *settings, *arguments, **secrets, **options)
         except Failed as error:
+            if "unsupported repository version" in str(error):
+                raise Failed(
+                    f"This host's restic is older than the one that created {self._path}."
+                    f" Install {oldest.RESTIC} or later here, and see `onehost check`"
+                ) from error
             if "already locked" not in str(error):
                 raise
             with suppress(Failed):  # This removes only the locks of dead processes.

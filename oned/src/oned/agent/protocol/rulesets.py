@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from typing import Literal, TypedDict
 
+from oned.agent.protocol import oldest
+
 CHECK_SECONDS = 30.0
 """The interval between checks that a host still has its rules."""
-NFTABLES_MIN = "0.9.8"
 
 
 class Rule(TypedDict):
@@ -75,5 +76,5 @@ def refusal(errors: str) -> str:
     first = re.search(r"Error: (.*?)(?: \^| \S*Error: |$)", errors)
     return (
         f"nft refuses the rules of security groups ({first[1] if first else errors:.200})."
-        f" They need nftables {NFTABLES_MIN} or later, and the kernel's modules for conntrack"
+        f" They need {oldest.NFTABLES} or later, and the kernel's modules for conntrack"
     )

@@ -1,0 +1,80 @@
+"""The oldest Helm installs the chart on the oldest API server, which accepts every example."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from lab import oldest as old_programs
+from lab.operatorlab.apiserver import ApiServer
+from oned.agent.protocol import oldest
+from tools.commands import ROOT
+
+pytestmark = pytest.mark.timeout(300)
+
+CHART = ROOT / "charts" / "onezone-operator"
+EXAMPLES = ROOT / "examples"
+OTHER_PRODUCTS = ("ansible", "gitops")
+
+
+def manifests(path: Path):
+    return [it for it in yaml.safe_load_all(path.read_text()) if it]
+
+
+def files(*, of_values: bool):
+    return [
+        path
+        for path in sorted(EXAMPLES.rglob("*.yaml"))
+        if path.parent.name not in OTHER_PRODUCTS and (path.parent.name == "values") == of_values
+    ]
+
+
+@pytest.fixture(scope="module")
+def api():
+    """The API server with the chart, its CRDs, and the namespaces of the examples."""
+    with ApiServer(audit=False, is_oldest=True) as api:
+        assert api.request("GET", "/version")["gitVersion"].startswith(
+            f"v{oldest.KUBERNETES.number}."
+        )
+        helm(api, "install", "--create-namespace")
+        for path in files(of_values=False):
+            for each in manifests(path):
+                if each["kind"] == "Namespace":
+                    api.apply(f"/api/v1/namespaces/{each['metadata']['name']}", each)
+        yield api
+
+
+def helm(api, verb, *options):
+    login = api.kubeconfig("helm", groups=("system:masters",))
+    where = (f"--kubeconfig={login}", "--namespace=onezone-system")
+    command = [old_programs.helm(), verb, "onezone-operator", CHART, *where, *options]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def test_every_crd_is_served(api):
+    served = api.request("GET", "/apis/onezone.dev/v1alpha1")["resources"]
+    plurals = {it["name"] for it in served if "/" not in it["name"]}
+    assert plurals == {path.name.partition(".")[0] for path in (ROOT / "crds").glob("*.yaml")}
+
+
+def test_the_chart_is_upgraded_with_the_examples_values(api):
+    helm(api, "upgrade", *(f"--values={path}" for path in files(of_values=True)))
+    deployment = "/apis/apps/v1/namespaces/onezone-system/deployments/onezone-operator"
+    assert api.request("GET", deployment)["metadata"]["generation"] == 2
+
+
+@pytest.mark.parametrize(
+    "path", files(of_values=False), ids=lambda path: str(path.relative_to(EXAMPLES))
+)
+def test_an_example_is_accepted(api, path):
+    for each in manifests(path):
+        version, metadata = each["apiVersion"], each["metadata"]
+        group = f"/apis/{version}" if "/" in version else f"/api/{version}"
+        kind = next(
+            it for it in api.request("GET", group)["resources"] if it["kind"] == each["kind"]
+        )
+        namespace = f"/namespaces/{metadata.get('namespace', 'default')}" * kind["namespaced"]
+        url = f"{group}{namespace}/{kind['name']}/{metadata['name']}"
+        assert api.apply(url, each, dry_run=True)["metadata"]["name"] == metadata["name"]
