@@ -50,7 +50,7 @@ def test_every_part_is_in_a_workflow_and_within_githubs_time_limit(tmp_path: Pat
     assert jobs["part"]["with"]["minutes"] == "${{ matrix.minutes }}"
 
     regular = yaml.safe_load((ROOT / ".github/workflows/tests.yaml").read_text())["jobs"]
-    assert regular["quick"]["steps"][-1]["run"].startswith("make test PYTHON=")
+    assert regular["quick"]["steps"][-1]["run"] == "make test"
     names = [*regular["system"]["with"]["parts"].split(), *(job["part"] for job in matrix)]
     reached = {part for name in names for part in GROUPS.get(name) or [PARTS[name]]}
     assert {*reached, *QUICK} == set(PARTS.values())
