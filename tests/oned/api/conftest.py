@@ -166,6 +166,9 @@ class Database:
     def lagging(self, level):
         return ()
 
+    def accept_clock(self):
+        return True
+
     def overview(self):
         return Overview("zone-0")
 

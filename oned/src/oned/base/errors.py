@@ -34,6 +34,16 @@ def describe(error: BaseException) -> str:
     return str(error) or ("timed out" if isinstance(error, TimeoutError) else type(error).__name__)
 
 
+def without_frames[E: BaseException](error: E) -> E:
+    """Remove an error's traceback and the errors that caused it, and return it.
+
+    Do this to an error that is kept in a variable or a future. Its traceback would refer to the
+    frame that keeps it, and that cycle holds a whole request until the next garbage collection.
+    """
+    error.__cause__ = error.__context__ = None
+    return error.with_traceback(None)
+
+
 class OnedError(Exception):
     """The base class of all expected errors."""
 

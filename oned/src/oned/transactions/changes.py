@@ -11,6 +11,7 @@ on its hosts.
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from contextlib import suppress
+from copy import copy
 from functools import partial
 from itertools import chain
 from typing import Any, Concatenate
@@ -18,7 +19,7 @@ from typing import Any, Concatenate
 from msgspec import Struct
 
 from oned.agent.protocol import Query, Result
-from oned.base.errors import Busy, NotLeader, ProposalError, TemplateError
+from oned.base.errors import Busy, NotLeader, ProposalError, TemplateError, without_frames
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import protection, users
@@ -90,18 +91,16 @@ class Decision(Struct, frozen=True):
     Attributes:
         term: the Raft term of its reads.
         size: characters of its change.
-        error: raised to the caller instead of the answer.
         event: describes the call, if a hook or subscriber wants it.
         unstored: its audit record, if the change cannot carry it.
     """
 
     call: Call
     term: Term
-    answer: bytes = b""
-    size: int = 0
-    error: Exception | None = None
-    event: CallEvent | None = None
-    unstored: Record | None = None
+    answer: bytes
+    size: int
+    event: CallEvent | None
+    unstored: Record | None
 
 
 class _Queued(Struct, frozen=True):
@@ -216,9 +215,7 @@ class Changes:
         try:
             queued = await self._queue(method, arguments, caller, authenticate, request)
             if queued.change:
-                outcome, ended = queued.change
-                await ended
-                outcome.result()
+                await _applied(*queued.change)
                 if queued.unstored:
                     audit.log([queued.unstored])
                 if queued.event:  # The entry already contains the hooks' jobs.
@@ -416,11 +413,12 @@ class Changes:
         has the answers that hosts have given to this call so far.
 
         Returns:
-            A ``Decision``, which has a handler's refusal in ``error``. Or what to wait for: a row
-            (``Key``), a host's answer (``NeedsHostQuery``), the throttle for large writes
-            (``Bulky``), or long work (``Unfinished``).
+            A ``Decision``, or what to wait for: a row (``Key``), a host's answer
+            (``NeedsHostQuery``), the throttle for large writes (``Bulky``), or long work
+            (``Unfinished``).
 
         Raises:
+            Failure, TemplateError, ProposalError: the handler has refused the call.
             NotLeader: this server no longer leads.
         """
         services = self.services
@@ -463,12 +461,10 @@ class Changes:
             return contended.key
         except NeedsHostQuery as needed:
             if zone.phase is activation.Phase.ACTIVE or needed.query["query"] in _HARMLESS:
-                return needed
-            return Decision(call.again(), term, error=activation.refusal(services.database.reader))
+                return without_frames(needed)
+            raise activation.refusal(services.database.reader) from None
         except (Bulky, Unfinished) as reason:
-            return reason.with_traceback(None)  # the traceback would keep the object alive
-        except (Failure, TemplateError, ProposalError) as error:
-            return Decision(call.again(), term, error=error)
+            return without_frames(reason)
         if hold.is_throttled and size > BULK:
             return Bulky(size)
         return Decision(call, term, answer, size, event=event, unstored=unstored)
@@ -485,10 +481,8 @@ class Changes:
             which can be cancelled safely.
 
         Raises:
-            Failure, TemplateError, ProposalError: the decision failed, or cannot be proposed now.
+            ProposalError: the change cannot be proposed now.
         """
-        if decision.error is not None:
-            raise decision.error
         call = decision.call
         if not call.changes:
             return None
@@ -510,6 +504,13 @@ class Changes:
             if any(key in touched for key in _OF_FEDERATION):
                 change.add_done_callback(lambda _: self.federation_changed())
         return change, ended
+
+
+async def _applied(outcome: asyncio.Future[None], ended: asyncio.Future[None]) -> None:
+    """Wait until a change's rows are no longer pending. Raise ``ProposalError`` if it failed."""
+    await ended
+    if (failure := outcome.exception()) is not None:
+        raise copy(failure)  # The future must not keep this call's frames.
 
 
 def _checked_size(call: Call, facts: TrackedReader) -> int:

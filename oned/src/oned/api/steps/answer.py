@@ -13,7 +13,7 @@ import structlog
 from oned.api.services import Services
 from oned.api.steps.request import Request, Response, SystemRequest
 from oned.api.xmlrpc import write_failure, write_fault
-from oned.base.errors import ProposalError, StorageError, TemplateError
+from oned.base.errors import ProposalError, StorageError, TemplateError, without_frames
 from oned.model.access.callers import Caller
 from oned.model.calls import subjects
 from oned.model.calls.failures import (
@@ -94,6 +94,7 @@ class Answering:
             outcome = failure.code.name.lower()
         else:
             raise error
+        without_frames(error)  # A future or a task may still keep it.
         if caller and isinstance(request, Request):
             self._audit.refusal(caller, request.method, _arguments(request), failure)
         seconds = 0.0 if started is None else self._now() - started

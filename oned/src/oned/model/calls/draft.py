@@ -8,6 +8,7 @@ them.
 A handler that reads a row with a pending change waits for it, and runs again.
 """
 
+import weakref
 from collections import defaultdict
 from collections.abc import Callable, Hashable
 from itertools import chain, starmap
@@ -109,6 +110,7 @@ class Draft:
 
     def __init__(self, call: Call) -> None:
         self.call = call
+        self.weak: Draft = weakref.proxy(self)
         self._objects: dict[tuple[type[PoolObject], int], PoolObject] = {}
         self._writes: defaultdict[Layout, dict[Row, Write]] = defaultdict(dict)
         self._rows: dict[Hashable, tuple[Any, Callable[[Any], None]]] = {}
@@ -297,7 +299,8 @@ class Draft:
         """Return the mutable value cached under ``key``, which ``read`` loads at the first use.
 
         ``write`` is called with the value when the draft is rendered, and must put it into the
-        draft.
+        draft. Both must refer to the draft through ``weak``: a cycle would keep the call's memory
+        until the next garbage collection.
         """
         if key not in self._rows:
             self._rows[key] = read(), write

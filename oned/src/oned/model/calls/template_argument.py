@@ -1,8 +1,9 @@
 """A template argument, parsed once even if the call's handler runs several times."""
 
 from collections.abc import Sequence
+from copy import copy
 
-from oned.base.errors import TemplateError
+from oned.base.errors import TemplateError, without_frames
 from oned.model.calls.failures import from_template
 from oned.template import Template
 from oned.template.text import is_xml
@@ -19,7 +20,7 @@ class TemplateArgument:
 
     def __init__(self, found: Template | TemplateError, *, was_xml: bool = False) -> None:
         """Wrap a parsed template, or the error that parsing it has raised."""
-        self._found = found
+        self._found = without_frames(found) if isinstance(found, TemplateError) else found
         self.was_xml = was_xml
 
     @classmethod
@@ -42,7 +43,7 @@ class TemplateArgument:
             TemplateError: the text could not be parsed.
         """
         if isinstance(self._found, TemplateError):
-            raise self._found
+            raise copy(self._found)  # Raising gives it a traceback.
         return self._found.copy()
 
     def accept(self, *, prefix: str = "") -> Template:

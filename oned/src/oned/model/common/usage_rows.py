@@ -64,10 +64,11 @@ def edit(draft: Draft, holder: Holder, oid: int, metrics: Iterable[tuple[str, st
     Usage rows are loaded only for ``metrics``, which are keys such as ("IMAGE", "7", "RVMS"). The
     usage of other images and networks may be missing from the result.
     """
+    weak = draft.weak
     quotas, in_rows = draft.row(
         (holder, oid),
         lambda: (holder.load(draft.call.reader, oid) or Quotas(), set[tuple[str, str]]()),
-        lambda edited: _write(draft, holder, oid, *edited),
+        lambda edited: _write(weak, holder, oid, *edited),
     )
     for item, key, metric in metrics if draft.call.has(USAGE.level) else ():
         if item in METRICS and (item, key) not in in_rows:

@@ -179,7 +179,9 @@ class LeaseEditor(StoredLeases):
 
         Its changes are written with the draft.
         """
-        return draft.row((cls, network_id, of.id), lambda: cls(draft, network_id, of), cls._write)
+        return draft.row(
+            (cls, network_id, of.id), lambda: cls(draft.weak, network_id, of), cls._write
+        )
 
     def read_span(self, start: int, end: int) -> None:
         """Prefetch the leases from ``start`` to ``end`` inclusive with one query, and cache

@@ -184,7 +184,7 @@ class _Search:
     @classmethod
     def of(cls, draft: Draft, network: Network) -> _Search:
         """Return the draft's search for this network, creating it on first use."""
-        return draft.row((cls, network.oid), lambda: cls(draft, network), lambda _: None)
+        return draft.row((cls, network.oid), lambda: cls(draft.weak, network), lambda _: None)
 
     def _editor(self, of: Range) -> LeaseEditor:
         """Return the draft's lease editor for one of the network's ranges."""
