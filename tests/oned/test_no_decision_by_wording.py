@@ -50,6 +50,7 @@ ALLOWED = {
         "resources/vms/steps/power.py": (2, "QEMU's errors have only their text"),
         "resources/zone/activation/domains.py": (1, "libvirt's errors have only their text"),
         "server/installation/checks.py": (1, "it reads ufw's output"),
+        "server/original_probe.py": (1, "the phrase is part of OpenNebula's API"),
         "server/probes/names.py": (2, "the phrase is a code"),
         "storage/engine.py": (1, "this error of sqlite3 has only its text"),
         "storage/locations.py": (1, "obstore's errors have the HTTP status only in their text"),
