@@ -54,19 +54,6 @@ async def by_kopf():
         return await response.json()
 
 
-@pytest.fixture(autouse=True)
-def strict_python(monkeypatch):
-    """Verify strictly by default, as Python does from 3.13."""
-    create = ssl.create_default_context
-
-    def create_strict(**options):
-        context = create(**options)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", create_strict)
-
-
 @pytest.fixture(params=[by_operator, by_plugin, by_kopf])
 def call(request, tmp_path, monkeypatch):
     async def echo(call):

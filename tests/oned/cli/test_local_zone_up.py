@@ -32,10 +32,8 @@ def kill(directory, name):
     local = LocalZone(directory)
     assert local.load()
     pid = local.entries[name].pid
-    descriptor = os.pidfd_open(pid)
     os.kill(pid, signal.SIGKILL)
-    os.waitid(os.P_PIDFD, descriptor, os.WEXITED)
-    os.close(descriptor)
+    os.waitpid(pid, 0)
     assert not local.servers[name].is_running(pid)
 
 

@@ -6,7 +6,6 @@ parsers and queries make few calls. With METER=cpu, it is CPU time instead, in t
 
 import asyncio
 import cProfile
-import gc
 import json
 import os
 import sqlite3
@@ -72,9 +71,7 @@ def _counted_turn(handle, original=asyncio.Handle._run):
         original(handle)
         return
     _other = 0
-    gc.disable()  # Before 3.11.3, Python may crash if it collects while generators are profiled.
     _profile.runcall(original, handle)
-    gc.enable()
     entries = _profile.getstats()
     _profile.clear()
     if (work := _other + sum([it.callcount for it in entries])) >= PRINTED_MIN:

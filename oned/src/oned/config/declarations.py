@@ -6,7 +6,6 @@ functions.
 """
 
 from dataclasses import dataclass, field
-from types import MappingProxyType
 from typing import Any
 
 from oned.config import kinds
@@ -66,7 +65,7 @@ def per_server(declared: Any) -> Any:
 
     The servers of a zone compare their other settings: see ``comparison``.
     """
-    declared.metadata = MappingProxyType({**declared.metadata, PER_SERVER: True})
+    declared.metadata = frozendict({**declared.metadata, PER_SERVER: True})
     return declared
 
 
@@ -76,7 +75,7 @@ def retains(declared: Any, *, safest: int | None) -> Any:
     ``safest`` is the value that keeps the most. It applies if the file's intent is unclear: see
     ``retention``. Pass None if that value would soon fill the disk.
     """
-    declared.metadata = MappingProxyType({**declared.metadata, RETAINS: safest})
+    declared.metadata = frozendict({**declared.metadata, RETAINS: safest})
     return declared
 
 

@@ -5,9 +5,8 @@ lacks. The operator has its own copy; tests compare both with docs/development/c
 """
 
 import ipaddress
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from enum import StrEnum
-from types import MappingProxyType
 from typing import NamedTuple
 
 from oned.config.settings import Config
@@ -25,9 +24,7 @@ class Protection(StrEnum):
     TOKENS = "tokens"
 
 
-RETENTION: Mapping[str, int] = MappingProxyType(
-    {"DONE_VM_DAYS": 90, "HISTORY_DAYS": 365, "ACCOUNTING_DAYS": 730}
-)
+RETENTION = frozendict(DONE_VM_DAYS=90, HISTORY_DAYS=365, ACCOUNTING_DAYS=730)
 """The items of RETENTION in oned.conf."""
 
 BACKUP_HOUR = 2

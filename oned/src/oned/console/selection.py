@@ -9,7 +9,7 @@ from array import array
 from bisect import bisect_left
 from collections.abc import AsyncIterator, Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import compress, islice
+from itertools import batched, compress, islice
 from typing import Any, NamedTuple
 
 from lxml import etree
@@ -305,8 +305,7 @@ class Selection:
 
     async def _read_again(self, changed: list[int]) -> None:
         """Remove the changed objects from the selection, and insert those that match now."""
-        for start in range(0, len(changed), BATCH):
-            batch = changed[start : start + BATCH]
+        for batch in batched(changed, BATCH):
             for oid in batch:
                 self._remove(oid)
             async for matches in self._matching(f"oid IN ({numbers(frozenset(batch))})"):

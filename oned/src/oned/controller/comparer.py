@@ -13,7 +13,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
-from itertools import count
+from itertools import batched, count
 
 import msgspec
 import structlog
@@ -202,9 +202,9 @@ class Comparer:
         self, decision: Callable[[Call, Iterable[int]], None], oids: list[int]
     ) -> None:
         """Run ``decision`` on the VM IDs, in one transaction for each batch."""
-        for start in range(0, len(oids), progress.BATCH):
+        for batch in batched(oids, progress.BATCH):
             async with self._deciding:
-                await self._changes.decide(decision, oids[start : start + progress.BATCH])
+                await self._changes.decide(decision, batch)
             await pause()
 
     async def _pursue(self, name: str) -> None:

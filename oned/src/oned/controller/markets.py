@@ -5,8 +5,8 @@ A *market round* is one such poll. Nothing else contacts a marketplace from a se
 
 import asyncio
 from collections import Counter
-from collections.abc import Iterator, Sequence
 from functools import partial
+from itertools import batched
 
 import msgspec
 
@@ -144,7 +144,7 @@ class Markets:
         listing is not counted, and deletes nothing.
         """
         stored: dict[int, str] = {}
-        for oids in _batches(list(market.marketplaceapps)):
+        for oids in batched(list(market.marketplaceapps), _BATCH):
             stored |= self._changes.read(monitoring.import_ids, oids)
             await asyncio.sleep(0)
         ids = {import_id: oid for oid, import_id in stored.items()}
@@ -153,10 +153,11 @@ class Markets:
             counts = {oid: missing[oid] + 1 for oid in absent}
             missing.clear()
             missing.update(counts)
-            for oids in _batches([oid for oid in absent if missing[oid] >= MISSING_ROUNDS]):
+            for oids in batched([it for it in absent if missing[it] >= MISSING_ROUNDS], _BATCH):
                 await self._changes.decide(monitoring.forget, market, oids)
         skipped = list(listed.skipped)
-        for apps in _batches([(ids.get(key, NO_OID), app) for key, app in listed.apps.items()]):
+        with_ids = [(ids.get(key, NO_OID), app) for key, app in listed.apps.items()]
+        for apps in batched(with_ids, _BATCH):
             await self._changes.decide(monitoring.take, market, apps)
             skipped += self._changes.read(monitoring.left_out, market, apps)
             await asyncio.sleep(0)
@@ -201,8 +202,3 @@ async def _list(market: Marketplace) -> listing.Listing:
     site = attributes.site(market)
     content = await fetch(f"{site}/appliance", listing.BYTES_MAX, REQUEST_SECONDS)
     return await asyncio.to_thread(listing.parse, content, site)
-
-
-def _batches[T](items: Sequence[T]) -> Iterator[Sequence[T]]:
-    """Split ``items`` into consecutive slices of at most ``_BATCH``."""
-    return (items[start : start + _BATCH] for start in range(0, len(items), _BATCH))

@@ -6,6 +6,7 @@ A *followed* table is one whose changed rows are reported to the caller, with ol
 import json
 from dataclasses import dataclass, field
 from functools import lru_cache
+from itertools import batched
 
 from oned.base.errors import (
     NewerRelease,
@@ -128,8 +129,7 @@ def insert_records(writer: Connection, applied: Applied) -> None:
     """
     waiting = applied.records
     applied.records = []
-    for at in range(0, len(waiting), _RECORDS_AT_ONCE):
-        part = waiting[at : at + _RECORDS_AT_ONCE]
+    for part in batched(waiting, _RECORDS_AT_ONCE):
         writer.execute(_AUDIT_OR_IGNORE + _NEXT_RECORD * (len(part) - 1), sum(part, ()))
 
 

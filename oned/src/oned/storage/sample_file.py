@@ -9,7 +9,7 @@ import shutil
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from itertools import chain
+from itertools import batched, chain
 from pathlib import Path
 
 import msgspec
@@ -74,8 +74,7 @@ def _insert(database: sqlite3.Connection, sql: str, rows: Sequence[tuple[object,
 
     Batches are used because this thread takes the GIL from the event loop after each statement.
     """
-    for start in range(0, len(rows), _ROWS_PER_INSERT):
-        batch = rows[start : start + _ROWS_PER_INSERT]
+    for batch in batched(rows, _ROWS_PER_INSERT):
         marks = f"({', '.join('?' * len(batch[0]))})"
         database.execute(sql.format(", ".join([marks] * len(batch))), [*chain(*batch)])
 
@@ -152,8 +151,8 @@ class SampleFile:
         with suppress(*_ERRORS):
             ((oldest, newest),) = self._reading().execute(_PERIODS)
             periods = range(max(oldest or 0, after // PERIOD_SECONDS), (newest or 0) + 1)
-            for at in range(0, len(periods), _PERIODS_PER_READ):
-                periods_json = json.dumps(list(periods[at : at + _PERIODS_PER_READ]))
+            for batch in batched(periods, _PERIODS_PER_READ):
+                periods_json = json.dumps(batch)
                 rows = self._reading().execute(_SERIES, (periods_json, kind, oid, after))
                 yield [_DECODER.decode(data) for (data,) in rows]
 

@@ -11,6 +11,7 @@ import socket
 import struct
 import time
 from collections.abc import Awaitable, Callable, Collection
+from itertools import batched
 from pathlib import Path
 
 import structlog
@@ -114,8 +115,8 @@ async def _watch_servers(cleaner: Cleaner, table: Conntrack, arrivals: Arrivals)
 async def _reset(table: Conntrack, gone: Collection[Address]) -> None:
     """Reset all open connections to the servers in ``gone``, and count and log the resets."""
     flows = [f for f in await table.flows() if f.state is State.OPEN and f.server in gone]
-    for first in range(0, len(flows), RESETS_MAX):
-        await asyncio.gather(*map(table.reset, flows[first : first + RESETS_MAX]))
+    for batch in batched(flows, RESETS_MAX):
+        await asyncio.gather(*map(table.reset, batch))
     CLEANED.labels("reset").inc(len(flows))
     log.info("servers gone", servers=sorted(server.ip for server in gone), reset=len(flows))
 

@@ -159,11 +159,7 @@ class Wakeups:
 
 
 async def _wait(signal: asyncio.Event, seconds: float) -> None:
-    """Wait for the signal, for at most ``seconds``.
-
-    Before Python 3.12, ``asyncio.wait_for`` swallows a cancellation that coincides with the signal,
-    and the task would never end.
-    """
+    """Wait for the signal, for at most ``seconds``."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await signal.wait()

@@ -1,6 +1,6 @@
 """Makes the objects that the operator keeps in memory smaller."""
 
-from functools import lru_cache
+import sys
 from typing import Any
 
 from onezone_operator import naming
@@ -21,7 +21,7 @@ def compacted(live: Manifest) -> Manifest:
             live["metadata"]["managedFields"] = applied
     if "nodeInfo" in (live.get("status") or {}):  # List items do not name their kind.
         live = _trim_node(live)
-    return {_shared(key): _copy(value) for key, value in live.items()}
+    return {sys.intern(key): _copy(value) for key, value in live.items()}
 
 
 def _trim_node(node: Manifest) -> Manifest:
@@ -44,10 +44,4 @@ def _copy(value: Any) -> Any:
         return {_copy(key): _copy(each) for key, each in value.items()}
     if isinstance(value, list):
         return [_copy(each) for each in value]
-    return _shared(value) if type(value) is str and len(value) <= _SHARED_LENGTH else value
-
-
-@lru_cache(maxsize=4096)  # Unlike sys.intern on Python 3.12, it forgets.
-def _shared(text: str) -> str:
-    """Intern a string: return an equal one from the cache, so that both share their memory."""
-    return text
+    return sys.intern(value) if type(value) is str and len(value) <= _SHARED_LENGTH else value

@@ -35,10 +35,8 @@ def _verify_like_kubectl(context: ssl.SSLContext) -> None:
 
     Signatures, dates and the server's name are still verified.
     """
-    # From 3.13, Python refuses certificates without key usage or key identifiers.
+    # Python refuses certificates without key usage or key identifiers.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    # Before 3.13, it refuses an intermediate CA as the trust anchor.
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
 
 
 def open_session(client: ApiClient) -> aiohttp.ClientSession:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from itertools import batched
 from typing import Any
 from xml.etree import ElementTree as ET
 
@@ -73,10 +74,9 @@ class ZoneObjects:
 
     async def read_vms(self, ids: Iterable[int]) -> list[ZoneObject]:
         """Read those of these VMs that the caller can see, and that have not ended."""
-        wanted = sorted(ids)
         vms = []
-        for start in range(0, len(wanted), _VMS_AT_ONCE):
-            listed = ",".join(map(str, wanted[start : start + _VMS_AT_ONCE]))
+        for batch in batched(sorted(ids), _VMS_AT_ONCE):
+            listed = ",".join(map(str, batch))
             extended = True
             vms += await self._list(call("vmpool.infoset", listed, extended))
         return [vm for vm in vms if vm.number("STATE") != _DONE]

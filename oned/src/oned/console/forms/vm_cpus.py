@@ -5,6 +5,7 @@ The hosts are read even if the user may only deploy to them. Only the names of m
 
 from collections import Counter
 from collections.abc import Collection
+from itertools import batched
 
 from oned.console.forms.fields import Field, Option
 from oned.console.viewer import Viewer
@@ -35,8 +36,8 @@ async def x86_hosts(viewer: Viewer, clusters: Collection[int] | None) -> list[Ho
     ids = stored_ids(call, Host.KIND)
     hosts = []
     usable = set()
-    for start in range(0, len(ids), _HOSTS_A_SLICE):
-        for host in Host.load_all(call.reader, ids[start : start + _HOSTS_A_SLICE]):
+    for batch in batched(ids, _HOSTS_A_SLICE):
+        for host in Host.load_all(call.reader, batch):
             if host.template.get("ARCH") != fields.ARM:
                 hosts.append(host)
             if (clusters is None or host.cluster_id in clusters) and may(Right.MANAGE, host):

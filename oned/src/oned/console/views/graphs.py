@@ -4,7 +4,7 @@ A *point* is a pair of time and value.
 """
 
 from collections.abc import Hashable, Sequence
-from itertools import pairwise
+from itertools import batched, pairwise
 from statistics import fmean
 from typing import NamedTuple
 
@@ -64,7 +64,7 @@ def rates(points: Sequence[Point]) -> list[Point]:
 def thinned(points: Sequence[Point]) -> list[Point]:
     """Average neighbouring points, so that at most ``POINTS_MAX`` remain."""
     width = max(-(-len(points) // POINTS_MAX), 1)
-    runs = [points[start : start + width] for start in range(0, len(points), width)]
+    runs = batched(points, width)
     return [(run[-1][0], round(fmean(value for _, value in run), 2)) for run in runs]
 
 

@@ -9,7 +9,7 @@ from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import count, islice
+from itertools import batched, count, islice
 
 import msgspec
 import structlog
@@ -143,9 +143,9 @@ class RecordWriter:
         A VM without a site is forgotten, and its detached records are queued for deletion.
         """
         routed: dict[int, Site] = {}
-        for first in range(0, len(oids), 4 * BATCH):
+        for batch in batched(oids, 4 * BATCH):
             call = self._call()
-            for oid in oids[first : first + 4 * BATCH]:
+            for oid in batch:
                 if site := sites.of_vm(call, oid):
                     routed[oid] = site
                 else:

@@ -57,21 +57,20 @@ _APP_TEMPLATES = BodyPath(None, "**/APPTEMPLATE64|VMTEMPLATE64")
 
 _SPELLING = re.compile(r"GRAPHICS\.0\.PASSWD=(?P<secret>[\w.~%+:!-]++)")
 """A console's password as the client wrote it, in a VM's OS/AS_WRITTEN."""
-# Atomic groups, because Python 3.11.2 matches possessive repetitions of groups wrongly.
 _DOMAIN_PASSWORD = re.compile(
-    r"""<graphics\s[^<>]*?\bpasswd=(["'])(?P<secret>(?>(?:(?!\1|\]\]>)[^<])+))(?=\1)"""
+    r"""<graphics\s[^<>]*?\bpasswd=(["'])(?P<secret>(?:(?!\1|\]\]>)[^<])++)(?=\1)"""
 )
 """A console's password in libvirt's XML."""
 _ENCODED_VM = re.compile(r"(?P<secret>PFZNPjxJRD[A-Za-z0-9+/]++=*+)")
 """A VM's XML in base64: a backup's description, or ``$TEMPLATE`` in a context."""
 _ASSIGNMENT = re.compile(
     r"""(?:\b|(?<=\\[nt]))PASSWD(?:\\*+")?\s*+(?:=\s*+|:\s*+(?=\\*+"))"""
-    r"""(?>(?P<quote>\\{0,7}["'])?)"""
-    r"""(?P<secret>(?(quote)(?>(?:(?!(?P=quote)|\]\]>)\\*+.)+)|[^\s,\]"\\]++))""",
+    r"""(?P<quote>\\{0,7}["'])?+"""
+    r"""(?P<secret>(?(quote)(?:(?!(?P=quote)|\]\]>)\\*+.)++|[^\s,\]"\\]++))""",
     re.IGNORECASE,
 )
 """PASSWD in a template's text or in JSON, either of which may be inside a JSON string."""
-_JSON_STRING = re.compile(r'(?:"(\w++)": ?)?("[^"\\]*+(?>(?:\\.[^"\\]*+)*)(")?)')
+_JSON_STRING = re.compile(r'(?:"(\w++)": ?)?("[^"\\]*+(?:\\.[^"\\]*+)*+(")?)')
 """A string and its key. An unclosed one matches too, or each quote in it would start a search."""
 _SHA256 = re.compile(r'"(?P<secret>[0-9a-f]{64})",[0-9-]')
 """The hash of a login token, before its expiry, in the row of a zone that has left a federation."""

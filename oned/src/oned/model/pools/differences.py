@@ -11,10 +11,10 @@ from oned.model.pools import markup
 
 _CLOSE = "]]>"
 _TAG_LENGTH = len("<TEMPLATE>")
-_SECTION = r"<!\[CDATA\[[^\]]*+(?>(?:\](?!\]>)[^\]]*+)*)\]\]>"
-_ITEM = rf"<[^/>]++(?:>(?>(?:{_SECTION}|[^<]++)*)(?:</[^>]++>|\Z)|/>)"
+_SECTION = r"<!\[CDATA\[[^\]]*+(?:\](?!\]>)[^\]]*+)*+\]\]>"
+_ITEM = rf"<[^/>]++(?:>(?:{_SECTION}|[^<]++)*+(?:</[^>]++>|\Z)|/>)"
 _ATTRIBUTE = re.compile(
-    rf"<([^/>!]++)(>(?>(?:{_SECTION}|{_ITEM}|</\1><\1>|[^<]++)*)(?:</\1>|\Z)|/>)|\s++|(?s:.+)"
+    rf"<([^/>!]++)(>(?:{_SECTION}|{_ITEM}|</\1><\1>|[^<]++)*+(?:</\1>|\Z)|/>)|\s++|(?s:.+)"
 )
 """An attribute's name, and the rest of it and its repetitions. Other text gives empty groups."""
 _VECTOR_TAG = re.compile(r"\]\]></[^>]++><(?:/([^>]++)>|[^>]++><[^!])")

@@ -3,6 +3,7 @@
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from itertools import batched
 from pathlib import Path
 from typing import NamedTuple
 
@@ -258,8 +259,8 @@ class _Sender:
         If a call fails for another reason, such as an outage, print the error, pause, and stop.
         """
         try:
-            for start in range(0, len(wanted), _REPAIRS_PER_CALL):
-                self._send(wanted[start : start + _REPAIRS_PER_CALL])
+            for batch in batched(wanted, _REPAIRS_PER_CALL):
+                self._send(batch)
         except ClientError as error:
             echo(f"Checking again: {error}", err=True)
             time.sleep(outages.POLL_SECONDS)

@@ -4,6 +4,7 @@ Nothing is changed. The generators yield regularly, so that other calls can run 
 """
 
 from functools import partial
+from itertools import batched
 
 from oned.manual import cite
 from oned.model.access.permissions import Right
@@ -118,8 +119,8 @@ class _Survey:
         for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
             self._offers.put_datastore(store.oid, store)
         ids = stored_ids(call, Host.KIND)
-        for start in range(0, len(ids), _HOSTS_A_SLICE):
-            for host in Host.load_all(call.reader, ids[start : start + _HOSTS_A_SLICE]):
+        for batch in batched(ids, _HOSTS_A_SLICE):
+            for host in Host.load_all(call.reader, batch):
                 if may(Right.MANAGE, host) or may(Right.USE, host):
                     self._names[host.oid] = host.name
                 if vm.lifecycle_state.is_on_host and vm.current_history.hid == host.oid:

@@ -8,7 +8,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 lazy import yaml
-lazy from ruamel.yaml import YAML, YAMLError
+lazy from ruamel.yaml import YAML, CommentedMap
+lazy from ruamel.yaml.error import YAMLError
 
 from oned.base.errors import ConfigError
 
@@ -70,7 +71,11 @@ def _edit(text: str, values: Mapping[str, object]) -> str:
     settings = editor.load(body) or {}
     for key, value in values.items():
         quoted = editor.load(json.dumps(value, ensure_ascii=False))  # "no" is text in any YAML
-        if isinstance(value, dict) and isinstance(items := settings.get(key), dict) and items:
+        if (
+            isinstance(value, dict)
+            and isinstance(items := settings.get(key), CommentedMap)
+            and items
+        ):
             last = list(items)[-1]  # It holds the comments that follow the mapping.
             items.update(quoted)
             items.move_to_end(last)
