@@ -1,12 +1,14 @@
 """Installs the programs that tests take from conda-forge, because Debian 12 lacks them.
 
 ``python -m lab.conda PACKAGE...`` installs each into the user's cache, with micromamba.
+Everywhere, ``PACKAGE=VERSION`` stands for another version than that of ``VERSIONS``.
 """
 
 import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 
 from lab import goprograms
@@ -17,7 +19,6 @@ VERSIONS = {
     "cosign": "3.0.4",
     "etcd": "3.4.16",
     "kubernetes-helm": oldest.HELM.number,
-    "kubernetes-server": oldest.KUBERNETES.number,
     "python": oldest.PYTHON.number,
     "traefik": "3.7.1",
 }
@@ -49,7 +50,7 @@ def install(name: str) -> None:
         return
     if shutil.which("micromamba") is None:
         raise NotBuilt(f"{name} comes from conda-forge, and micromamba is not on the PATH")
-    package = f"{name}={VERSIONS[name]}"
+    package = "=".join(_parse(name))
     print(f"installing {package} from conda-forge", flush=True)
     options = ("--yes", "--quiet", "--override-channels", "--channel=conda-forge")
     command = ["micromamba", "create", *options, f"--prefix={_prefix(name)}", package]
@@ -58,15 +59,23 @@ def install(name: str) -> None:
 
 
 def _program(name: str) -> Path:
-    return _prefix(name) / "bin" / _PROGRAMS.get(name, name)
+    package, _ = _parse(name)
+    return _prefix(name) / "bin" / _PROGRAMS.get(package, package)
 
 
 def _prefix(name: str) -> Path:
-    return CACHE / f"{name}-{VERSIONS[name]}"
+    return CACHE / "-".join(_parse(name))
 
 
-def main() -> None:
-    for name in sys.argv[1:]:
+def _parse(name: str) -> tuple[str, str]:
+    """Return the package and its version."""
+    package, _, version = name.partition("=")
+    return package, version or VERSIONS[package]
+
+
+def provide(names: Iterable[str]) -> None:
+    """Install packages. If that fails, exit in CI, and elsewhere print a note."""
+    for name in names:
         try:
             install(name)
         except NotBuilt as error:
@@ -76,4 +85,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    provide(sys.argv[1:])

@@ -65,8 +65,8 @@ if _path := os.environ.get("ONEZONE_MYSQL"):
         client="mysql",
         dumper="mysqldump",
         installer="mysqld",
-        install_options=("--initialize-insecure", "--innodb-redo-log-capacity=32M"),
-        server_options=("--innodb-redo-log-capacity=32M", "--mysqlx=OFF"),
+        install_options=("--initialize-insecure", "--loose-innodb-redo-log-capacity=32M"),
+        server_options=("--loose-innodb-redo-log-capacity=32M", "--mysqlx=OFF"),
         dump_options=("--set-gtid-purged=OFF",),
     )
 else:

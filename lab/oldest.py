@@ -1,6 +1,7 @@
 """Runs tests with the oldest supported Kubernetes, Helm, SQLite and MariaDB.
 
-``python -m lab.oldest prepare`` fetches them from conda-forge and Debian 11.
+``python -m lab.oldest prepare`` fetches them from conda-forge and Debian 11, and
+``prepare-kubernetes`` only the first two.
 ``python -m lab.oldest pytest ARGUMENT...`` runs any tests with them. ``oned.agent.protocol.oldest``
 declares the versions.
 """
@@ -16,21 +17,30 @@ from pathlib import Path
 
 from lab import apt, conda
 from lab.goprograms import NotBuilt
+from oned.agent.protocol import oldest
 
 VARIABLE = "ONEZONE_OLDEST"
 IS_CHOSEN = bool(os.environ.get(VARIABLE))
 """Whether the labs of this process start the oldest programs."""
 
-_CONDA_PACKAGES = ("etcd", "kubernetes-server", "kubernetes-helm")
+KUBERNETES = oldest.KUBERNETES.number
+KUBERNETES_WITH_POLICIES = "1.30"
+"""The first on which the chart has admission policies, which install.yaml always has."""
+
+_CONDA_PACKAGES = (
+    *("etcd", "kubernetes-helm"),
+    *(f"kubernetes-server={it}" for it in (KUBERNETES, KUBERNETES_WITH_POLICIES)),
+)
 _DEBIAN_PACKAGES = ("mariadb-server-10.5", "mariadb-client-10.5", "libsqlite3-0", "restic")
 _DEBIAN = conda.CACHE.parent / "debian" / "-".join(("bullseye", *_DEBIAN_PACKAGES))
 LIBRARIES = f"usr/lib/{platform.machine()}-linux-gnu"
 """In ``debian()``. It lacks the C library, so the programs use this machine's."""
 
 
-def kubernetes(program: str) -> Path:
+def kubernetes(program: str, version: str) -> Path:
     """Return ``etcd`` or a server of Kubernetes. Raise ``NotBuilt`` if it is not installed."""
-    return conda.binary("etcd" if program == "etcd" else "kubernetes-server").with_name(program)
+    package = "etcd" if program == "etcd" else f"kubernetes-server={version}"
+    return conda.binary(package).with_name(program)
 
 
 def helm() -> Path:
@@ -45,10 +55,8 @@ def debian() -> Path:
     return _DEBIAN
 
 
-def prepare() -> None:
-    """Install and unpack the programs, unless that is done."""
-    for package in _CONDA_PACKAGES:
-        conda.install(package)
+def unpack_debian() -> None:
+    """Unpack Debian 11's programs, unless that is done."""
     if _DEBIAN.exists():
         return
     apt.provide(["mmdebstrap"])
@@ -79,7 +87,10 @@ def main() -> None:
     try:
         match sys.argv[1:]:
             case ["prepare"]:
-                prepare()
+                conda.provide(_CONDA_PACKAGES)
+                unpack_debian()
+            case ["prepare-kubernetes"]:
+                conda.provide(_CONDA_PACKAGES)
             case ["pytest", *arguments]:
                 command = [sys.executable, "-P", "-m", "pytest", *arguments]
                 os.execve(command[0], command, os.environ | variables())

@@ -52,7 +52,7 @@ class ApiServer:
         audit: whether to log every request, for ``requests``.
         directory: for its files; a temporary one by default.
         service_networks: the Services' network, or one of each IP family separated by a comma.
-        is_oldest: run the oldest supported Kubernetes.
+        version: a version of ``lab.oldest``, or None for the test cluster's.
     """
 
     def __init__(
@@ -62,9 +62,9 @@ class ApiServer:
         audit: bool = True,
         directory: Path | None = None,
         service_networks: str = "10.96.0.0/16",
-        is_oldest: bool = oldest.IS_CHOSEN,
+        version: str | None = oldest.KUBERNETES if oldest.IS_CHOSEN else None,
     ) -> None:
-        self._is_oldest = is_oldest
+        self.version = version
         self._service_networks = service_networks
         self._scratch = None if directory else tempfile.TemporaryDirectory(prefix="apiserver-")
         self.directory = directory or Path(self._scratch.name if self._scratch else "")
@@ -94,7 +94,7 @@ class ApiServer:
 
     def _start(self) -> None:
         for name in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"):
-            program = oldest.kubernetes(name) if self._is_oldest else KUBERNETES.binary()
+            program = oldest.kubernetes(name, self.version) if self.version else KUBERNETES.binary()
             (self.directory / name).symlink_to(program)
         etcd, peer, port = free_ports(3)
         store = f"http://127.0.0.1:{etcd}"

@@ -8,14 +8,13 @@ from typing import Any
 
 import yaml
 
+from lab import oldest
 from lab.goprograms import HELM
-from lab.oldest import IS_CHOSEN as IS_OLDEST
-from oned.agent.protocol import oldest
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "charts" / "onezone-operator"
 RENDER_SECONDS = 50
-KUBE_VERSION = oldest.KUBERNETES.number if IS_OLDEST else "1.35"
+KUBE_VERSION = oldest.KUBERNETES if oldest.IS_CHOSEN else "1.35"
 
 
 def render(release: str, namespace: str, *settings: str) -> list[dict[str, Any]]:

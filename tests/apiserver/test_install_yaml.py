@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from lab import oldest
 from lab.goprograms import KUBERNETES
 from lab.operatorlab.apiserver import ApiServer
 from tests.publishing import samples
@@ -14,7 +15,8 @@ from tools import commands
 def test_it_applies_and_applies_again(tmp_path: Path):
     manifests = samples.with_chart(tmp_path / "dist").folder / "install.yaml"
     (tmp_path / "kubectl").symlink_to(KUBERNETES.binary())
-    with ApiServer(audit=False) as api:
+    version = oldest.KUBERNETES_WITH_POLICIES if oldest.IS_CHOSEN else None
+    with ApiServer(audit=False, version=version) as api:
         login = api.kubeconfig("installer", groups=("system:masters",))
 
         def kubectl(*words: object) -> str:

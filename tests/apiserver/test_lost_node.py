@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from lab import oldest
 from lab.goprograms import KUBERNETES
 from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import wait_until
@@ -28,7 +29,9 @@ POLICIES = {
 @pytest.fixture(scope="module")
 def login(lab: Lab) -> Path:
     lab.api.make_namespace(NAMESPACE)
-    chart = rendering.render("healing", SYSTEM, f"watchNamespaces={{{NAMESPACE}}}")
+    chart = rendering.render(
+        "healing", SYSTEM, f"watchNamespaces={{{NAMESPACE}}}", "rbac.keepVolumes=true"
+    )
     for manifest in chart:
         if plural := POLICIES.get(manifest["kind"]):
             lab.api.request("POST", f"/apis/admissionregistration.k8s.io/v1/{plural}", manifest)
@@ -89,6 +92,7 @@ def test_a_pod_that_stays_terminating_is_replaced_and_its_volume_kept(lab: Lab):
     lab.wait_until_steady(NAMESPACE, "zone")
 
 
+@pytest.mark.skipif(oldest.IS_CHOSEN, reason="the oldest Kubernetes has no admission policies")
 async def test_the_right_covers_only_the_reclaim_policy_of_own_volumes(lab: Lab, login: Path):
     create_volume(lab, "own", NAMESPACE)
     create_volume(lab, "foreign", "elsewhere")

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from lab import oldest
 from lab.goprograms import HELM
 from lab.operatorlab.lab import Lab, Operator
 from lab.processes import BenchmarkError, wait_until
@@ -144,8 +145,9 @@ def check_rights(lab: Lab) -> None:
             change = {"spec": {"adopt": True}}
             await client.patch("OneTemplate", STRANGE, "web", change, manager="test")
 
-    with pytest.raises(Forbidden, match="does not manage the namespace"):
-        asyncio.run(patch())
+    if lab.api.version != oldest.KUBERNETES:  # It has no admission policies.
+        with pytest.raises(Forbidden, match="does not manage the namespace"):
+            asyncio.run(patch())
 
 
 def test_tenants_are_apart_and_can_leave(lab: Lab):

@@ -1,4 +1,4 @@
-"""The oldest Helm installs the chart on the oldest API server, which accepts every example."""
+"""The oldest Helm installs the chart on the oldest API servers, which accept every example."""
 
 import subprocess
 from pathlib import Path
@@ -6,9 +6,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from lab import oldest as old_programs
+from lab import oldest
 from lab.operatorlab.apiserver import ApiServer
-from oned.agent.protocol import oldest
 from tools.commands import ROOT
 
 pytestmark = pytest.mark.timeout(300)
@@ -30,13 +29,11 @@ def files(*, of_values: bool):
     ]
 
 
-@pytest.fixture(scope="module")
-def api():
+@pytest.fixture(scope="module", params=[oldest.KUBERNETES, oldest.KUBERNETES_WITH_POLICIES])
+def api(request):
     """The API server with the chart, its CRDs, and the namespaces of the examples."""
-    with ApiServer(audit=False, is_oldest=True) as api:
-        assert api.request("GET", "/version")["gitVersion"].startswith(
-            f"v{oldest.KUBERNETES.number}."
-        )
+    with ApiServer(audit=False, version=request.param) as api:
+        assert api.request("GET", "/version")["gitVersion"].startswith(f"v{request.param}.")
         helm(api, "install", "--create-namespace")
         for path in files(of_values=False):
             for each in manifests(path):
@@ -48,7 +45,7 @@ def api():
 def helm(api, verb, *options):
     login = api.kubeconfig("helm", groups=("system:masters",))
     where = (f"--kubeconfig={login}", "--namespace=onezone-system")
-    command = [old_programs.helm(), verb, "onezone-operator", CHART, *where, *options]
+    command = [oldest.helm(), verb, "onezone-operator", CHART, *where, *options]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
 
@@ -63,6 +60,8 @@ def test_the_chart_is_upgraded_with_the_examples_values(api):
     helm(api, "upgrade", *(f"--values={path}" for path in files(of_values=True)))
     deployment = "/apis/apps/v1/namespaces/onezone-system/deployments/onezone-operator"
     assert api.request("GET", deployment)["metadata"]["generation"] == 2
+    policies = api.find("/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies")
+    assert bool(policies and policies["items"]) == (api.version != oldest.KUBERNETES)
 
 
 @pytest.mark.parametrize(

@@ -38,7 +38,7 @@ INPUT_GROUPS = {
     "host-checks": _oned(
         "agent/findings/ resources/checks/ resources/trust/ controller/checker.py"
     ),
-    "oldest-versions": _oned("agent/protocol/oldest.py"),
+    "oldest-versions": (*_oned("agent/protocol/oldest.py"), "lab/oldest.py", "tests/oldest/"),
     "federation": _oned("federation/ resources/federation/ model/federation/"),
     "import": _oned("importing/ resources/vms/adoption"),
     "cli": _oned("cli/ manual/"),

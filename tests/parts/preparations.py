@@ -38,7 +38,7 @@ PREPARATIONS = {
     "cluster images": "-m tools.envs.cluster build",
     "Helm": "-m lab.goprograms helm",
     "API server": "-m lab.goprograms kube",
-    "oldest Kubernetes": "-m lab.conda etcd kubernetes-server kubernetes-helm",
+    "oldest Kubernetes": "-m lab.oldest prepare-kubernetes",
     "oldest programs": "-m lab.oldest prepare",
     "S3 server": "-m lab.goprograms versitygw",
     "cert-manager": "-m lab.goprograms certmanager",
