@@ -9,10 +9,13 @@ import click
 import structlog
 from pydantic import ValidationError
 from pydantic_settings import SettingsError
+lazy from prometheus_client import start_http_server
 
 from onezone_operator import naming
 from onezone_operator.config import Settings
 from onezone_operator.models.crd import DEFINITIONS, render_crd
+lazy from onezone_operator.cleaner import service
+lazy from onezone_operator.handlers import application
 
 
 @click.group()
@@ -35,8 +38,6 @@ def run() -> None:
         click.echo(f"ONEZONE_ALLOWED must be JSON: {error.__cause__}", err=True)
         sys.exit(2)
     configure_logging(settings.log_level)
-    from onezone_operator.handlers import application  # noqa: PLC0415 - slow, and only needed here
-
     application.run(settings)
 
 
@@ -63,10 +64,6 @@ def clean_connections(ports: tuple[int, ...], metrics_port: int) -> None:
     Runs on every node, in the node's network, with the capability NET_ADMIN.
     """
     configure_logging("INFO")
-    from prometheus_client import start_http_server  # noqa: PLC0415 - slow, and only needed here
-
-    from onezone_operator.cleaner import service  # noqa: PLC0415 - likewise
-
     if metrics_port:
         try:
             start_http_server(metrics_port, service.listen_address())

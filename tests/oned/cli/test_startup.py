@@ -6,7 +6,9 @@ import subprocess
 import sys
 
 import click
+import pytest
 
+from lab.processes import free_ports
 from oned.cli.command import summary
 from oned.cli.programs.onevm import PROGRAM
 from oned.cli.server.onedb import onedb
@@ -28,6 +30,31 @@ print(*sys.modules)
     assert "* fsck" in text
     assert not {"oned.storage", "oned.server", "oned.resources"} & set(modules.split())
     assert len(modules.split()) < 260
+
+
+@pytest.mark.parametrize(
+    ("word", "unneeded"),
+    [("--help", "lxml ssl"), ("list", "msgspec uuid decimal shutil tenacity oned.template")],
+)
+def test_onevm_imports_only_what_it_uses(word, unneeded, tmp_path):
+    (tmp_path / "one_auth").write_text("oneadmin:password")
+    (port,) = free_ports(1)
+    *_, modules = python(
+        f"""
+import contextlib, sys
+from oned.cli import programs
+sys.argv = ["onevm", "{word}"]
+with contextlib.suppress(SystemExit):
+    programs.main()
+print(sys.get_lazy_imports(), *sys.modules)
+""",
+        ONE_AUTH=str(tmp_path / "one_auth"),
+        ONE_XMLRPC=f"http://127.0.0.1:{port}/RPC2",
+    )
+    mode, *imported = modules.split()
+    assert mode == "normal"
+    assert "oned.cli.programs.onevm.commands" in imported
+    assert not set(unneeded.split()) & set(imported)
 
 
 def test_the_index_of_onedb_matches_its_commands():

@@ -5,7 +5,6 @@ endpoint is verified with the CAs that ``onezone connect`` has saved for it, and
 Failing that, the system's CAs count, and on a server those of its own API_TLS.
 """
 
-import ipaddress
 import os
 import re
 import ssl
@@ -13,11 +12,14 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import quote, urlsplit
+lazy import ipaddress
 
-from oned.agent.pem import certificate_fault
 from oned.base import textfiles
 from oned.base.errors import OnedError
 from oned.cli.credentials import config_path, has_local_tls, places
+lazy from oned.agent.pem import certificate_fault
+lazy from oned.cli.settings import server_variables
+lazy from oned.config import load_config
 
 _SUFFIXES = (".cer", ".cert", ".crt", ".der", ".pem")
 
@@ -52,9 +54,6 @@ def context_for(environ: Mapping[str, str], endpoint: str) -> ssl.SSLContext | N
     if path := saved(environ, endpoint):
         return context_from(path)
     if saved_name(endpoint) and has_local_tls(environ):
-        from oned.cli.settings import server_variables  # noqa: PLC0415 (only on a server)
-        from oned.config import load_config  # noqa: PLC0415
-
         path = config_path(environ).absolute()
         with suppress(OnedError, OSError):  # The handshake then reports an unknown CA.
             tls = load_config(path, server_variables(path)).api_tls

@@ -4,9 +4,7 @@ Values keep their Python type in both directions: ``int`` is i4, ``bool`` is boo
 string. Each call opens its own connection, because a command makes only a few.
 """
 
-import base64
 import contextlib
-import hashlib
 import http.client
 import re
 import socket
@@ -21,14 +19,21 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 from xml.parsers.expat import ExpatError
+lazy import base64
+lazy import hashlib
+lazy import json
 
-from oned.agent.trust import client_context
 from oned.base.errors import OnedError
-from oned.base.printable import printable
 from oned.cli import authorities
 from oned.cli.credentials import POD_AUTHORITIES, pod_endpoint
 from oned.model.calls.failures import FailureKind
+lazy from oned.agent.trust import client_context
+lazy from oned.base.printable import printable
+lazy from oned.cli import siblings
 lazy from oned.cli.polling import attempts
+lazy from oned.model.calls import replies
+lazy from oned.template import warnings
+lazy from oned.template.types import BOOLEAN, BadValue
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
 """Longer than any wait inside the front-end, so that its own answer arrives first."""
@@ -194,8 +199,6 @@ class Client:
         if answer[0]:
             return answer[1]
         code = answer[2] if len(answer) > 2 and isinstance(answer[2], int) else 0  # noqa: PLR2004
-        from oned.model.calls import replies  # noqa: PLC0415 (rarely needed)
-
         failure = replies.received_over_http(code, str(answer[1]), headers.get)
         raise ApiError(failure.text, code, kind=failure.kind, attribute=failure.attribute)
 
@@ -368,8 +371,6 @@ class Client:
         host, port = place
         if self.address or self.origin is None:
             return socket.create_connection((self.address or host, port), *options)
-        from oned.cli import siblings  # noqa: PLC0415 (rarely needed)
-
         *others, last = siblings.locate(
             host,
             self.timeout_seconds,
@@ -413,8 +414,6 @@ def _get_json(client: Client, path: str) -> Any:
 
     Return None if the connection fails, or the first ``_JSON_BYTES`` bytes are not valid JSON.
     """
-    import json  # noqa: PLC0415 (rarely needed)
-
     token = base64.b64encode(client.session.encode()).decode()
     headers = {"Authorization": f"Basic {token}"} if token else {}
     quick_client = replace(client, timeout_seconds=_JSON_SECONDS)
@@ -428,8 +427,6 @@ def _get_json(client: Client, path: str) -> Any:
 
 def kind_of_status(response: http.client.HTTPResponse) -> FailureKind:
     """Classify an HTTP error from a server or a proxy, to decide whether a retry is safe."""
-    from oned.model.calls import replies  # noqa: PLC0415 (rarely needed)
-
     if stated := replies.read_kind(response.headers.get(replies.KIND_HEADER)):
         return stated
     if replies.kind_by_status(response.status) is FailureKind.REFUSED:
@@ -440,8 +437,6 @@ def kind_of_status(response: http.client.HTTPResponse) -> FailureKind:
 
 def _print_warnings(headers: list[str]) -> None:
     """Print the values of HTTP ``Warning`` headers on standard error."""
-    from oned.template import warnings  # noqa: PLC0415 (rarely needed)
-
     for line in warnings.from_headers(headers):
         sys.stderr.write(f"Warning: {printable(line)}\n")
 
@@ -499,8 +494,6 @@ def _is_on(environ: Mapping[str, str], name: str) -> bool:
     """Parse a boolean environment variable: False if unset, ``ClientError`` if invalid."""
     if not environ.get(name):
         return False
-    from oned.template.types import BOOLEAN, BadValue  # noqa: PLC0415 (rarely needed)
-
     try:
         return BOOLEAN.parse(environ[name])
     except BadValue as error:

@@ -10,6 +10,7 @@ import sys
 import textwrap
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
+lazy from difflib import get_close_matches
 
 import click
 
@@ -19,6 +20,8 @@ from oned.base.errors import OnedError
 from oned.cli.lazy_commands import LazyCommands
 from oned.cli.terminal import drop_unwritable_output, echo, prepare_streams
 from oned.cli.topics import EVERYDAY, TopicGroup, example
+lazy from oned.model.calls import failures
+lazy from oned.template.types import BOOLEAN
 
 EXIT_ERROR = 255
 
@@ -205,8 +208,6 @@ def _unknown_option(ctx: click.Context, error: click.NoSuchOption) -> click.Usag
 
     Click counts the dashes as a likeness, and so would suggest --user for --size.
     """
-    from difflib import get_close_matches  # noqa: PLC0415 (only needed after a mistake)
-
     typed = error.option_name.lstrip("-")
     options = error.possibilities or ()
     if similar := [name for name in options if get_close_matches(typed, [name.lstrip("-")])]:
@@ -271,8 +272,6 @@ def run(
 
 def _wants_traceback() -> bool:
     """Return True if the environment variable ONE_DEBUG is on."""
-    from oned.template.types import BOOLEAN  # noqa: PLC0415 (--help needs no XML parser)
-
     return BOOLEAN.read(os.environ.get("ONE_DEBUG", ""), False)
 
 
@@ -319,8 +318,6 @@ def exit_code(
 
 def print_next_step(error: OnedError) -> None:
     """Print what to do after a refusal whose text is fixed, because clients compare all of it."""
-    from oned.model.calls import failures  # noqa: PLC0415 (only needed after an error)
-
     if str(error).endswith(failures.UNAUTHENTICATED):
         echo(_AFTER_FAILED_LOGIN, err=True)
     elif str(error).endswith(failures.ZONE_DISABLED):

@@ -10,6 +10,7 @@ from oned.cli.credentials import config_path
 from oned.cli.terminal import echo
 from oned.config import Config, Environment, environment_file, load_config, load_environment
 from oned.config.environment import DEFAULT_VAR
+lazy from oned.server import identity
 
 
 def default_path() -> Path:
@@ -104,7 +105,4 @@ def settings(path: Path) -> tuple[Config, Environment]:
     environment = load_environment(config, variables)
     if config.federation.solo:
         return config, environment
-    # Imported late: it loads the database's package.
-    from oned.server import identity  # noqa: PLC0415
-
     return config, identity.named(config, environment)

@@ -1,7 +1,9 @@
 """Shortens the start of a program, which is mostly spent on imports.
 
-A server still imports its own code before it serves. So a broken installation fails at once, and
-neither a failover nor an upgrade of the files under a running server meets a pending import.
+Commands import with ``lazy`` whatever most runs do not need. A server does so only for optional
+features, such as LDAP, and imports the rest before it serves. So a broken installation fails at
+once, and no failover waits for an import. While a package upgrade replaces its files, a running
+server reads a copy of the former ones.
 """
 
 import gc
@@ -25,6 +27,20 @@ def fast_imports() -> Iterator[None]:
     finally:
         gc.freeze()
         gc.enable()
+
+
+def import_lazily(*libraries: str) -> None:
+    """Import modules of other projects as if all of their own imports were ``lazy``.
+
+    A command uses little of what they import: no UUID, no decimal number, and no parser of dates.
+    """
+    mode = sys.get_lazy_imports()
+    sys.set_lazy_imports("all")
+    try:
+        for name in libraries:
+            import_module(name)
+    finally:
+        sys.set_lazy_imports(mode)
 
 
 def import_server() -> None:

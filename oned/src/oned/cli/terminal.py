@@ -11,7 +11,7 @@ from pathlib import Path
 import click
 
 from oned.base import textfiles
-from oned.base.printable import printable
+lazy from oned.base.printable import printable
 
 _LINE_BYTES = 2**16
 

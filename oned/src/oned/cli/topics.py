@@ -7,6 +7,7 @@ import functools
 import inspect
 from pathlib import Path
 from typing import Any
+lazy import tomllib
 
 import click
 
@@ -20,8 +21,6 @@ Topics = dict[str, dict[str, str]]
 @functools.cache
 def declared() -> dict[str, dict[str, list[str]]]:
     """Read ``topics.toml``: for each program, the titles of its topics and their entries."""
-    import tomllib  # noqa: PLC0415 (only help needs it)
-
     return tomllib.loads(Path(__file__).with_name("topics.toml").read_text(encoding="utf-8"))
 
 

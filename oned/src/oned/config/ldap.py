@@ -6,6 +6,7 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta, Struct, field
+lazy import yaml
 
 from oned.base import textfiles
 from oned.base.errors import ConfigError
@@ -105,8 +106,6 @@ def load(path: Path) -> Directories:
     Raises:
         ConfigError: it is missing or invalid. The message quotes no password.
     """
-    import yaml  # noqa: PLC0415 (a server loads it at startup, but only if it uses LDAP)
-
     try:
         document = yaml.safe_load(textfiles.read_text(path, SIZE_MAX))
         return _directories(msgspec.convert(_without_symbols(document), dict[str, Any]))

@@ -11,6 +11,7 @@ from aiohttp import web
 from oned.api.channels.http_access import Refusal
 from oned.console.guards import HEADERS
 from oned.manual import pages
+lazy from oned.manual import outline
 
 
 class Manual:
@@ -36,7 +37,5 @@ class Manual:
 
 def _encode(path: str) -> bytes:
     """Return the JSON of a page: its ``title``, and the ``blocks`` below it."""
-    from oned.manual import outline  # noqa: PLC0415 - most servers never need the parser
-
     title, *blocks = outline.parse(path)
     return msgspec.json.encode({"title": outline.text_of(title), "blocks": blocks})

@@ -26,6 +26,7 @@ from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.transactions.feed import Feed
 from oned.transactions.problem_index import ProblemIndex
+lazy from oned.console.sign_on import SignOn
 
 _FOR_PEERS: dict[str, type[View]] = {"server": ServerView, "operations": LocalOperationsView}
 
@@ -69,8 +70,6 @@ class Console:
         }
         self._sign_on = None
         if (oidc := api.services.config.oidc).issuer:
-            from oned.console.sign_on import SignOn  # noqa: PLC0415 - most zones never need it
-
             self._sign_on = sign_on = SignOn(api, oidc, self._logins, server.provider_logins)
             self._posts |= {"sign-on/begin": sign_on.begin, "sign-on/finish": sign_on.finish}
         self._is_stopping = False

@@ -6,6 +6,7 @@ A new secret and its recovery codes are derived from the challenge, and stored o
 import base64
 
 from msgspec import Struct
+lazy import segno
 
 from oned.api.channels.http_access import Refusal
 from oned.api.logins.authenticator import LacksKey
@@ -67,8 +68,6 @@ class SecondFactors:
         asked: Json = {"challenge": str(ticket)}
         if secret:
             return asked
-        import segno  # noqa: PLC0415 - most servers never need it
-
         secret, recovery_codes = self._new_factor(ticket)
         totp = factors.generator(secret)
         assert totp is not None

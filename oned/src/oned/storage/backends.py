@@ -9,6 +9,7 @@ from oned.config.settings import DatabaseSettings
 from oned.storage.mirror import Mirror
 from oned.storage.mirror_schema import Schema
 from oned.storage.store import Store
+lazy from oned.storage.mysql import MySQL
 
 SCHEMA_NAME_MAX = 64
 """MySQL's limit."""
@@ -80,7 +81,4 @@ def _schema(settings: DatabaseSettings) -> Schema | None:
     """Return an unconnected client for the MySQL schema, or None if the backend is SQLite."""
     if settings.backend == "sqlite":
         return None
-    # Import on demand, to save memory on servers that use only SQLite.
-    from oned.storage.mysql import MySQL  # noqa: PLC0415
-
     return MySQL(settings)

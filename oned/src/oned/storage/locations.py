@@ -13,16 +13,17 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path, PurePosixPath
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 from urllib.parse import unquote, urlsplit
+
+lazy import obstore
+lazy from obstore.exceptions import GenericError, PermissionDeniedError, UnauthenticatedError
+lazy from obstore.store import S3Store
 
 from oned.agent.trust import client_context
 from oned.base.errors import StorageError
 from oned.storage.engine import replacing, sync_path, translated
 from oned.storage.web_identity import VARIABLES, WebIdentity, check_region
-
-if TYPE_CHECKING:
-    from obstore.store import S3Store
 
 SUFFIX = ".bck"
 PART_BYTES = 8 * 2**20
@@ -213,7 +214,7 @@ class Bucket:
     bucket: str
     key: str
     environ: Mapping[str, str]
-    _client: list[S3Store] = field(default_factory=list, compare=False)
+    _client: list[Any] = field(default_factory=list, compare=False)
     """Created on first use and shared with the places ``below``, so that connections are reused."""
 
     def __repr__(self) -> str:
@@ -244,8 +245,6 @@ class Bucket:
         A bucket with Object Lock demands them, and some other stores refuse them. If they help,
         the shared client sends them from then on.
         """
-        import obstore  # noqa: PLC0415 - 10 MB that no other command needs
-        from obstore.exceptions import GenericError  # noqa: PLC0415
 
         def send(client: S3Store) -> None:
             obstore.put(
@@ -266,8 +265,6 @@ class Bucket:
 
         Raise ``StorageError`` if it is incomplete or changes meanwhile.
         """
-        import obstore  # noqa: PLC0415
-
         store = self._store()
         written = 0
         with self._translated("read"):
@@ -286,8 +283,6 @@ class Bucket:
 
     def delete(self) -> None:
         """Delete the object with this key, if it exists."""
-        import obstore  # noqa: PLC0415
-
         # S3 does not fail for a missing key, so "not found" means the bucket or the user.
         with self._translated("delete"):
             obstore.delete(self._store(), self.key)
@@ -296,8 +291,6 @@ class Bucket:
         """Return the newest ``LISTED_MAX`` backups (``*.bck``) directly under this key, oldest
         first.
         """
-        import obstore  # noqa: PLC0415
-
         with self._translated("list"):
             backups = [
                 Stored(self._url(metadata["path"]), metadata["size"], metadata["last_modified"])
@@ -321,8 +314,6 @@ class Bucket:
 
         It must have no subfolders.
         """
-        import obstore  # noqa: PLC0415
-
         with self._translated("list"):
             objects = obstore.list(self._store(), self.key, offset=f"{self.key}/{name}").collect()
         return [PurePosixPath(metadata["path"]).name for metadata in objects]
@@ -335,15 +326,11 @@ class Bucket:
         """Return S3's listing of the ``objects`` and ``common_prefixes`` directly under this
         key.
         """
-        import obstore  # noqa: PLC0415
-
         with self._translated("list"):
             return obstore.list_with_delimiter(self._store(), prefix=self.key or None)
 
     def _size(self, store: S3Store) -> int | None:
         """Return the size of this object in bytes, or None if it does not exist."""
-        import obstore  # noqa: PLC0415
-
         try:
             with self._translated("look at", may_be_missing=True):
                 return int(obstore.head(store, self.key)["size"])
@@ -360,8 +347,6 @@ class Bucket:
         """Build an S3 client with the region, endpoint, CA and credentials from the ``AWS_*``
         variables, and ``more`` settings.
         """
-        from obstore.store import S3Store  # noqa: PLC0415
-
         given = self.environ
         region = given.get("AWS_REGION") or given.get("AWS_DEFAULT_REGION") or _DEFAULT_REGION
         credentials = self._credentials(region)
@@ -467,8 +452,6 @@ class _Translated:
         for identity in (client.credential_provider for client in self._clients):
             if isinstance(identity, WebIdentity) and identity.failure:
                 raise StorageError(f"{self._what}: {identity.failure}") from None
-        from obstore.exceptions import PermissionDeniedError, UnauthenticatedError  # noqa: PLC0415
-
         reasons: dict[type[Exception], str] = {
             FileNotFoundError: "there is no such backup, bucket or user",
             PermissionDeniedError: _REFUSED,

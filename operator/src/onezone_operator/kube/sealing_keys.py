@@ -12,6 +12,7 @@ from typing import Any
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+lazy import pyrage
 
 from onezone_operator.decoding import decode
 from onezone_operator.errors import Invalid
@@ -23,8 +24,6 @@ _SEALING_LINES = re.compile(rf"(age1[0-9a-z]{{58}})\n{_SIGNING_PREFIX}[0-9A-Fa-f
 
 def create_recovery_key() -> str:
     """Generate a recovery key, and return it as the text of a file in age-keygen's format."""
-    import pyrage  # noqa: PLC0415
-
     identity = pyrage.x25519.Identity.generate()
     return (
         "# OneZone recovery key. With a sealed backup, it gives the whole zone.\n"
@@ -44,8 +43,6 @@ def derive_sealing_key(recovery_key: str) -> str:
 
 def read_identities(recovery_key: str) -> list[Any]:
     """Return the age identities in a recovery key's text, or raise ``Invalid``."""
-    import pyrage  # noqa: PLC0415
-
     lines = _lines(recovery_key) or [""]
     try:
         return [pyrage.x25519.Identity.from_str(line.upper()) for line in lines]
@@ -65,8 +62,6 @@ def build_deposit(files: Mapping[str, bytes], sealing_key: bytes) -> bytes:
     Servers add the result to their backups, but cannot read it. Raises ``Invalid`` if
     ``sealing_key`` is malformed.
     """
-    import pyrage  # noqa: PLC0415
-
     match = _SEALING_LINES.fullmatch("\n".join(_lines(decode(sealing_key, "replace"))))
     try:
         recipient = pyrage.x25519.Recipient.from_str(match[1] if match else "")

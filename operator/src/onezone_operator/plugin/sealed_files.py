@@ -10,6 +10,7 @@ from typing import Any
 
 import click
 from cryptography.exceptions import InvalidSignature
+lazy import pyrage
 
 from onezone_operator.kube.sealing_keys import derive_signer, read_identities
 from onezone_operator.models.sealing import BUNDLE_KEY, Bundle
@@ -33,8 +34,6 @@ def read_bundle(path: Path, recovery_key: str) -> tuple[str, Bundle]:
         click.UsageError: the file is unreadable, or not a OneZone's backup for this key.
         Invalid: ``recovery_key`` is no key, or the bundle is of a newer format.
     """
-    import pyrage  # noqa: PLC0415
-
     identities = read_identities(recovery_key)
     head = _Head()
     try:

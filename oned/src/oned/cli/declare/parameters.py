@@ -6,6 +6,9 @@ from collections.abc import Callable, Mapping
 from enum import Enum
 from typing import Any, NamedTuple
 
+lazy from oned.template import Template, Vector
+lazy from oned.template.types import BadValue, Size
+
 type Scalar = str | int | bool
 
 type Given = Mapping[str, Any]
@@ -120,8 +123,6 @@ def megabytes(word: str) -> int:
     A fraction of a megabyte is rounded down, and a plus sign ignored, each with a warning. An
     invalid size raises ``ValueError``.
     """
-    from oned.template.types import BadValue, Size  # noqa: PLC0415 (--help needs no XML parser)
-
     if decimal := re.fullmatch(r"([0-9]{1,6}\.[0-9]{1,20})([mgt])b?", word.strip().lower()):
         size, rest = divmod(float(decimal[1]) * 1024 ** "mgt".index(decimal[2]), 1)
         if size and rest:
@@ -157,8 +158,6 @@ def template_text(*pairs: tuple[str, str | Mapping[str, str]]) -> str:
     A mapping becomes a vector attribute, ``NAME = [KEY = value, ...]``. An empty mapping is
     omitted.
     """
-    from oned.template import Template, Vector  # noqa: PLC0415 (--help needs no XML parser)
-
     template = Template()
     for name, value in pairs:
         if isinstance(value, str):

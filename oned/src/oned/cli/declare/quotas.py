@@ -2,13 +2,11 @@
 
 import functools
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.program import Column, Edit, On, Section
 from oned.cli.declare.values import Value, in_units, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _ONEADMIN = "0"
 _DEFAULT = "-1"

@@ -7,10 +7,8 @@ Arguments such as ``path``, ``start`` and ``total`` are XML paths relative to th
 import re
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from lxml.etree import _Element
 
 type Value = "Callable[[_Element], str]"
 

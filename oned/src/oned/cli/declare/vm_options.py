@@ -1,8 +1,8 @@
 """Options that describe a VM, for ``onevm create`` and ``onetemplate``."""
 
-import base64
 import re
 from collections.abc import Iterator, Mapping
+lazy import base64
 
 from oned.cli.declare.parameters import (
     NAME,
@@ -16,6 +16,7 @@ from oned.cli.declare.parameters import (
     template_text,
 )
 from oned.cli.terminal import echo
+lazy from oned.template import Template
 
 HOLD = Flag("", "--hold", "Create the VM on hold, so that the scheduler does not deploy it")
 USER_INPUTS = Option("", "--user-inputs", "A=1,B=2", "Values for the template's USER_INPUTS")
@@ -172,8 +173,6 @@ def _console(given: Given, kind: str) -> dict[str, str]:
 
 def _context(given: Given) -> dict[str, str]:
     """Return the CONTEXT variables from ``--context``, ``--ssh`` and the related options."""
-    from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
-
     typed = Template.parse(f"CONTEXT=[{given.get('--context', '')}]")
     if len(typed) != 1:
         raise ValueError("Expected A=1,B=2 after --context. Put values with ] in double quotes.")

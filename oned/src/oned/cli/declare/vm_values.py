@@ -1,12 +1,9 @@
 """Formats values from a VM's XML, for table cells and for the lines of ``show``."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.values import Value, elapsed, number, numbered, size, text, word
 from oned.model.vm_states import ACTIVE, State
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 OUTLOOKS = {
     "PROTECTED": "would restart",

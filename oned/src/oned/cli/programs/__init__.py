@@ -7,21 +7,24 @@ up names. Begin with ``onesecgroup``, which is only a declaration, and then ``on
 """
 
 import importlib
+import os
 import sys
-from pathlib import PurePath
-from pkgutil import iter_modules
+lazy from pkgutil import iter_modules
 
-import click
+lazy import click
 
 from oned.cli import startup
-from oned.cli.command import run
-from oned.cli.toolkit.builder import build
+lazy from oned.cli.command import run
+lazy from oned.cli.toolkit.builder import build
 
 
 def main() -> None:
     """Run the program that ``sys.argv[0]`` names, and exit."""
-    name = PurePath(sys.argv[0]).name
+    name = os.path.basename(sys.argv[0])  # noqa: PTH119 - pathlib is not loaded yet
     with startup.fast_imports():
+        startup.import_lazily("click.core", "click.types", "click.decorators")
+        if "--help" not in sys.argv:
+            startup.import_lazily("http.client", "email.feedparser", "xmlrpc.client")
         program = load(name)
     run(program, name)
 

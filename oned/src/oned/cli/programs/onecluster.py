@@ -4,7 +4,8 @@ In the answer of ``one.cluster.ha``, the SUMMARY element is followed by one elem
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.parameters import Argument
 from oned.cli.declare.program import (
@@ -23,10 +24,7 @@ from oned.cli.declare.program import (
 )
 from oned.cli.declare.values import count, local_time, number, numbered, text
 from oned.cli.declare.vm_values import OUTLOOKS
-from oned.template import cpu_models
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from oned.template import cpu_models
 
 _MEMBERS = (("HOSTS", "hosts"), ("VNETS", "networks"), ("DATASTORES", "datastores"))
 _CORE = 100

@@ -1,6 +1,6 @@
 """Declares ``onedatastore``, which manages the storage for images and VM disks."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.agent.protocol import disk_types
 from oned.cli.declare import ownership
@@ -21,9 +21,6 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import Value, count, free_share, joined, numbered, size, text, word
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _TYPE = numbered("TYPE", "IMAGE SYSTEM FILE BACKUP")
 _DISK_TYPES = {"1": "CD_ROM", "2": "BLOCK"} | {

@@ -4,7 +4,8 @@
 """
 
 from functools import partial
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.parameters import Argument, Composed, template_text
 from oned.cli.declare.program import (
@@ -21,9 +22,6 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import count, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _ALL = -10
 _MEMBERS = {

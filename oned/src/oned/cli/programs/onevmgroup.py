@@ -1,6 +1,6 @@
 """Declares ``onevmgroup``, which manages VM groups: rules that place VMs together or apart."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import Argument, TemplateFile, integer
@@ -18,9 +18,6 @@ from oned.cli.declare.program import (
     identity,
 )
 from oned.cli.declare.values import joined, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 
 def _vms(group: _Element) -> str:

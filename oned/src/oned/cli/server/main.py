@@ -26,6 +26,21 @@ from oned.config import (
 from oned.config.installation import installation_of
 from oned.net import pki
 from oned.net.pki.latest_keys import LatestKeys
+lazy from oned.cli.server import (
+    bootstrapping,
+    draining,
+    enrolment,
+    hardening,
+    inviting,
+    leading,
+    local_commands,
+    local_demo,
+    moving,
+    resetting,
+)
+lazy from oned.config import ldap
+lazy from oned.server import daemon, identity, mysql_copy
+lazy from oned.server.installation.choices import Choices
 
 EXIT_FAILURE = 1
 
@@ -68,10 +83,7 @@ def serve(config_path: Path) -> int:
     """Run a server until SIGTERM or SIGINT."""
     with startup.fast_imports():
         config, environment = settings(config_path)
-    # Imported late, so that other commands are fast, and an invalid file is reported at once.
     startup.import_server()
-    from oned.server import daemon  # noqa: PLC0415
-
     advice.declare(installation_of(config, environment))
     return daemon.run(config, environment)
 
@@ -84,8 +96,6 @@ def init(config_path: Path) -> None:
     "serve" does this automatically, on a server alone or on the one named by ONED_BOOTSTRAP.
     """
     config, environment = settings(config_path)
-    from oned.server import daemon  # noqa: PLC0415
-
     daemon.init(config, environment)
     echo(f"Database created: {environment.var / 'one.db'}")
 
@@ -109,9 +119,6 @@ def check(config_path: Path, *, config_only: bool) -> None:
     if config_only:
         echo(f"{config.path}: valid")
         return
-    # Imported late: it loads the database's package, which no other command here needs.
-    from oned.server import identity, mysql_copy  # noqa: PLC0415
-
     environment = identity.named(config, load_environment(config))
     advice.declare(installation_of(config, environment))
     identity.check(config, environment)
@@ -120,8 +127,6 @@ def check(config_path: Path, *, config_only: bool) -> None:
     for warning in identity.warnings(config, environment):
         echo(f"Warning: {warning}", err=True)
     if config.uses_ldap():
-        from oned.config import ldap  # noqa: PLC0415 - only LDAP needs the YAML parser
-
         try:
             ldap.load(config.ldap_file)
         except ConfigError as error:  # the server starts, and serves all other users
@@ -151,8 +156,6 @@ def drain(config_path: Path, seconds: float) -> int:
     One server at a time may stop, once all other voters are healthy. Stop or restart it at once:
     "oned drain && systemctl restart opennebula". The Debian package does so when it is upgraded.
     """
-    from oned.cli.server import draining  # noqa: PLC0415
-
     config, environment = settings(config_path)
     if draining.drain(config, environment, seconds):
         echo("This server can stop now")
@@ -172,8 +175,6 @@ def reset_admin(config_path: Path, *, second_factor: bool) -> None:
     federation without a working master, the password applies only in this zone, and may be replaced
     once there is a master again.
     """
-    from oned.cli.server import resetting  # noqa: PLC0415
-
     resetting.reset_admin(*settings(config_path), removes_factor=second_factor)
 
 
@@ -188,8 +189,6 @@ def while_leading(config_path: Path, command: tuple[str, ...]) -> int:
     election. If COMMAND ends by itself, this ends with its exit code. The unit opennebula-flow runs
     OneFlow this way.
     """
-    from oned.cli.server import leading  # noqa: PLC0415
-
     return leading.run_while_leading(load_config(config_path.absolute(), os.environ).admin, command)
 
 
@@ -200,8 +199,6 @@ def release(config_path: Path) -> None:
 
     A server that stops does so itself. The unit opennebula runs this after one that did not.
     """
-    from oned.server import daemon  # noqa: PLC0415
-
     daemon.release(load_config(config_path.absolute(), os.environ))
 
 
@@ -214,8 +211,6 @@ def setup(config_path: Path) -> None:
     On any server, certificates that have expired or missed a rotation of the CA are renewed.
     The unit opennebula runs this before each start.
     """
-    from oned.cli.server import enrolment  # noqa: PLC0415
-
     enrolment.setup(*settings(config_path), _default_ca())
 
 
@@ -283,9 +278,6 @@ def bootstrap(
     The command first checks the machine, and changes nothing if a check fails. It ends with the
     command for the other machines. It is safe to repeat.
     """
-    from oned.cli.server import bootstrapping  # noqa: PLC0415
-    from oned.server.installation.choices import Choices  # noqa: PLC0415
-
     choices = Choices(name, own_address, interface, ignored)
     bootstrapping.bootstrap(floating_ip, config_path, choices, dns_names, servers)
 
@@ -316,9 +308,6 @@ def join(
 
     With a token of "onezone server-add", the server's name and address are those given there.
     """
-    from oned.cli.server import enrolment  # noqa: PLC0415
-    from oned.server.installation.choices import Choices  # noqa: PLC0415
-
     choices = Choices(name, own_address, interface, ignored)
     enrolment.join(address, config_path, force=force, start=not no_start, choices=choices)
 
@@ -358,8 +347,6 @@ def invite(
     """
     if revoke and (servers or valid_for or recovery_key):
         raise click.UsageError("--revoke takes no other option")
-    from oned.cli.server import inviting  # noqa: PLC0415
-
     if revoke:
         inviting.revoke(config_path)
     else:
@@ -377,8 +364,6 @@ def harden(config_path: Path, *, https_only: bool, confirm: bool) -> None:
     It adds sealed backups, protected credentials, a retention, and HTTPS beside HTTP. When all
     clients use HTTPS, repeat it on each server with --https-only.
     """
-    from oned.cli.server import hardening  # noqa: PLC0415
-
     hardening.harden(config_path, https_only=https_only, confirm=confirm)
 
 
@@ -399,8 +384,6 @@ def move(addresses: tuple[str, ...], config_path: Path, peers: tuple[str, ...]) 
     ADDRESS is a host name, an IP address, or the whole URL of the API. The command can be repeated,
     also to correct an address.
     """
-    from oned.cli.server import moving  # noqa: PLC0415
-
     moving.move(*settings(config_path), _default_ca(), addresses, peers)
 
 
@@ -474,8 +457,6 @@ def serve_ca(config_path: Path, port: int) -> None:
 
     For the server that has the CA's key, beside "oned serve".
     """
-    from oned.cli.server import enrolment  # noqa: PLC0415
-
     enrolment.serve_ca(*settings(config_path), _default_ca(), port)
 
 
@@ -495,8 +476,6 @@ def renew(config_path: Path, address: str | None, trust: str | None) -> None:
     also due if it lacks this server's address, the floating IP or the zone's endpoint. A running
     server loads the new ones without a restart.
     """
-    from oned.cli.server import enrolment  # noqa: PLC0415
-
     enrolment.renew(*settings(config_path), _default_ca(), address, trust or "")
 
 
@@ -586,8 +565,6 @@ def demo(directory: Path, zones: int, *, examples: bool) -> None:
     It needs no root, and listens on free loopback ports. Run it again to restart stopped servers;
     "oned zone down --dir zone" stops them.
     """
-    from oned.cli.server import local_demo  # noqa: PLC0415
-
     local_demo.run(directory, zones, examples=examples)
 
 
@@ -636,8 +613,6 @@ def zone_up(
     tls: bool,
 ) -> None:
     """Create a zone, or start its stopped servers."""
-    from oned.cli.server import local_commands  # noqa: PLC0415
-
     local_commands.up(
         directory,
         servers=servers,
@@ -655,8 +630,6 @@ def zone_harden(directory: Path) -> None:
     Its servers restart, one at a time. The recovery key is left in the directory, as recovery.key.
     Old records are then purged, and the protection of credentials cannot be undone.
     """
-    from oned.cli.server import local_commands  # noqa: PLC0415
-
     local_commands.harden(directory)
 
 
@@ -664,8 +637,6 @@ def zone_harden(directory: Path) -> None:
 @_directory_option
 def zone_down(directory: Path) -> None:
     """Stop the servers of a zone; "up" starts them again."""
-    from oned.cli.server import local_commands  # noqa: PLC0415
-
     local_commands.down(directory)
 
 
@@ -673,8 +644,6 @@ def zone_down(directory: Path) -> None:
 @_directory_option
 def zone_status(directory: Path) -> int:
     """Show the servers of a zone; fails unless all run and one leads."""
-    from oned.cli.server import local_commands  # noqa: PLC0415
-
     return 0 if local_commands.show(directory) else EXIT_FAILURE
 
 

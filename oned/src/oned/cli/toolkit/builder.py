@@ -13,16 +13,16 @@ In the callbacks, ``typed`` holds the unparsed arguments and options by name, ``
 or names of the objects, and ``form`` is "xml", "json", "yaml", or None for plain text.
 """
 
-import copy
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import copy
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceCommand, ResourceGroup, argument
-from oned.cli.declare import scheduling, vm_methods
 from oned.cli.declare.parameters import Flag, Placeholder, Scalar, TemplateFile
 from oned.cli.declare.program import DELETE, Command, Edit, On, Program
 from oned.cli.terminal import echo
@@ -30,13 +30,13 @@ from oned.cli.toolkit import inputs, layouts
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, Resource, document_options, edited
 from oned.cli.toolkit.tables import ListOptions, Table, list_options
-from oned.cli.toolkit.wait_options import waitable
 from oned.cli.toolkit.zone_argument import always, zone_argument
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.declare import scheduling, vm_methods
+lazy from oned.cli.toolkit import documents
+lazy from oned.cli.toolkit.documents import print_document
+lazy from oned.cli.toolkit.sections import print_sections
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.wait_options import waitable
 
 PREFIX = "one"
 TOP_SECONDS = 1.0
@@ -114,9 +114,6 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
         if form is None:
             user_table.show(lambda: rows(session.document(method, *parameters)), options)
             return
-        # Imported late: help needs no XML parser.
-        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
-
         options.refuse_for_documents()
         pool = session.document(method, *parameters)
         if options.filters:
@@ -186,9 +183,6 @@ def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
             parameters.append(True)
         document = session.document(f"{resource.prefix}.info", int(number or 0), *parameters)
         prepare(session, [document])
-        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (as above)
-        from oned.cli.toolkit.sections import print_sections  # noqa: PLC0415
-
         if form:
             print_document(document, form, lists=program.lists)
             return
@@ -305,8 +299,6 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
 
             Return "" with ``--append``, or if the command declares no attributes to show.
             """
-            from oned.cli.toolkit import documents  # noqa: PLC0415 (as above)
-
             if append or not declared.shown:
                 return ""
             document = session.document(declared.info or f"{resource.prefix}.info", *ids)

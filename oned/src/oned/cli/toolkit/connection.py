@@ -3,16 +3,16 @@
 import functools
 import os
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from oned.cli.credentials import DEFAULT_ENDPOINT, find_endpoint, find_session, has_local_tls
 from oned.cli.terminal import ask_password
 from oned.cli.toolkit.zone_argument import ZoneArgument
-
-if TYPE_CHECKING:
-    from oned.cli.client import Client
+lazy from oned.cli.client import Client, client_from_environment
+lazy from oned.cli.toolkit import own_zone, zones
+lazy from oned.cli.toolkit.session import Session
 
 
 def usual_client(endpoint: str | None, session: str) -> Client:
@@ -20,13 +20,9 @@ def usual_client(endpoint: str | None, session: str) -> Client:
 
     If nothing names one, that is this machine's server, with HTTPS if its oned.conf asks for it.
     """
-    from oned.cli.client import client_from_environment  # noqa: PLC0415 (slow to import)
-
     url = find_endpoint(os.environ, endpoint=endpoint)
     client = client_from_environment(os.environ, url, session)
     if url is DEFAULT_ENDPOINT and has_local_tls(os.environ):
-        from oned.cli.toolkit import own_zone  # noqa: PLC0415 (it loads the daemon's settings)
-
         return own_zone.with_tls(client)
     return client
 
@@ -58,8 +54,6 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
         **kwargs: Any,
     ) -> Any:
         """Call the command with a ``Session`` in place of the connection options."""
-        # Imported late: it takes longer than printing the help.
-        from oned.cli.toolkit.session import Session  # noqa: PLC0415
 
         def connect(name: str | None = caller, password: str | None = secret) -> Client:
             """Return a client for the chosen server or zone, prompting for a password if needed."""
@@ -68,8 +62,6 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
             client = usual_client(endpoint, find_session(os.environ, user=name, password=password))
             if in_zone is None:
                 return client
-            from oned.cli.toolkit import zones  # noqa: PLC0415
-
             current = Session(lambda: client)
             return zones.enter(current, zones.find(current, in_zone)).client
 

@@ -4,10 +4,10 @@ Throughout, ``typed`` is the user's unparsed input, keyed by argument name or ``
 """
 
 import functools
-import select
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import select
 
 import click
 
@@ -30,9 +30,9 @@ from oned.cli.declare.parameters import (
 from oned.cli.declare.program import Member
 from oned.cli.toolkit.resource import ZONE, CommandError, Resource, read_template
 from oned.cli.toolkit.zone_argument import zone_argument
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit import zones
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.template import Template
 
 type Words = Mapping[str, str]
 """What was typed, unchecked, by the name of its argument or option."""
@@ -166,8 +166,6 @@ def _value(session: Session, part: Typed, typed: Words) -> Scalar | tuple[Scalar
     if isinstance(part, Option) and part.is_file and word != part.bare:
         word = read_template(word).strip()
     if isinstance(part, Argument) and part.zone:
-        from oned.cli.toolkit import zones  # noqa: PLC0415 (help needs no client)
-
         return zones.identify_in(session, typed[part.zone], Resource(part.of), word)
     if part.of:
         return session.identify(Resource(part.of), word)
@@ -232,8 +230,6 @@ def template(
     text = read_template(path)
     if not name:
         return text
-    from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
-
     named = Template.parse(text)
     named.set("NAME", name)
     return named.to_text()

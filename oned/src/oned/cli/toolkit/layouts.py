@@ -9,11 +9,14 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
+lazy import yaml
+
 from oned.base import textfiles
 from oned.cli.declare.program import Column
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.tables import Table
+lazy from oned.template.types import BOOLEAN, BadValue, Integer
 
 SYSTEM_DIRECTORY = Path("/etc/one/cli")
 
@@ -70,8 +73,6 @@ def _paths(program: str) -> list[Path]:
 
 def _load(text: str) -> dict[str, object]:
     """Parse a YAML mapping, and normalize its top-level keys. Raise ``ValueError`` if invalid."""
-    import yaml  # noqa: PLC0415 (few have such a file)
-
     try:
         return mapping(yaml.safe_load(text.replace("\u00a0", " ").expandtabs()), "the file")
     except (yaml.YAMLError, RecursionError) as error:
@@ -123,8 +124,6 @@ def _changed(column: Column, settings: dict[str, object], ignored: list[str]) ->
 
     Append unknown ones to ``ignored``.
     """
-    from oned.template.types import BOOLEAN, BadValue, Integer  # noqa: PLC0415 (as above)
-
     changes: dict[str, Any] = {}
     for key, value in settings.items():
         try:

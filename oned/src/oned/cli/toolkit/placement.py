@@ -1,11 +1,8 @@
 """Prints the answer of ``one.vm.why`` and ``one.template.dryrun``."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.terminal import echo
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 
 def print_placement(found: _Element) -> bool:

@@ -1,16 +1,11 @@
 """Options and filters of the commands that report on a period."""
 
-from typing import TYPE_CHECKING
-
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.values import number
 from oned.cli.toolkit.resource import Resource
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 NO_LIMIT = -1
 

@@ -7,16 +7,17 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import shlex
+lazy import subprocess
+lazy import tempfile
 
 import click
 
 from oned.base import textfiles
 from oned.base.errors import OnedError
 from oned.cli.terminal import read_stdin
-
-if TYPE_CHECKING:
-    from oned.cli.declare.program import Program
+lazy from oned.cli.declare.program import Program
 
 
 class CommandError(OnedError):
@@ -111,8 +112,6 @@ def edited(path: str | None, current: Callable[[], str], *, comment: str = "") -
 
 def program_from(variable: str, default: str) -> list[str]:
     """Split the command line in an environment variable such as EDITOR; ``[default]`` if unset."""
-    import shlex  # noqa: PLC0415 (few commands need it)
-
     try:
         return shlex.split(os.environ.get(variable, "")) or [default]
     except ValueError as error:
@@ -121,9 +120,6 @@ def program_from(variable: str, default: str) -> list[str]:
 
 def _edit(text: str) -> str:
     """Open ``text`` in the user's editor and return the result, or raise ``CommandError``."""
-    import subprocess  # noqa: PLC0415 (as above)
-    import tempfile  # noqa: PLC0415
-
     editor = program_from("EDITOR", "/usr/bin/vi")
     with tempfile.TemporaryDirectory(prefix="one-") as directory:
         path = Path(directory) / "template"

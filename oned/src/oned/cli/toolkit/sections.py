@@ -2,9 +2,9 @@
 
 import re
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.base.printable import one_line
 from oned.cli.client import ClientError
@@ -14,11 +14,7 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.documents import shown_as_template
 from oned.cli.toolkit.resource import Resource
 from oned.cli.toolkit.tables import Table
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _TITLE_WIDTH = 80
 _METHOD_SECONDS = 3.0

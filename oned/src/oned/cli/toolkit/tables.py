@@ -8,18 +8,21 @@ name another object. A user's file may lay them out otherwise, see ``layouts``.
 import functools
 import operator
 import re
-import shutil
 import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields
 from typing import Any
+lazy import csv
+lazy import io
+lazy import shutil
+lazy import subprocess
 
 import click
 
-from oned.base.printable import one_line
 from oned.cli.declare.program import Column
 from oned.cli.toolkit.resource import CommandError, program_from
+lazy from oned.base.printable import one_line
 
 _FILTER = re.compile(r"([A-Za-z0-9_]+)\s*(!=|<=|>=|=|<|>|~)\s*(.*)")
 _COMPARISONS: Mapping[str, Callable[[Any, Any], bool]] = {
@@ -392,9 +395,6 @@ def _without_formula(column: Column, text: str) -> str:
 
 def _csv(rows: Sequence[Sequence[str]], delimiter: str) -> str:
     """Return the rows as CSV text, without a final newline."""
-    import csv  # noqa: PLC0415 (a command starts for each call: what few need is loaded late)
-    import io  # noqa: PLC0415
-
     output = io.StringIO()
     csv.writer(output, delimiter=delimiter, lineterminator="\n").writerows(rows)
     return output.getvalue().rstrip("\n")
@@ -423,8 +423,6 @@ def _page(text: str, options: ListOptions) -> None:
     if fits or not options.pager or options.csv:
         click.echo(text)
         return
-    import subprocess  # noqa: PLC0415 (as above)
-
     pager = program_from("ONE_PAGER", "more")
     try:
         subprocess.run(pager, input=f"{text}\n", errors="backslashreplace", check=False)  # noqa: S603

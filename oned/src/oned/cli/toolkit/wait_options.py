@@ -2,15 +2,14 @@
 
 import functools
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
-from oned.cli.declare import scheduling
 from oned.cli.toolkit.resource import CommandError
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.declare import scheduling
+lazy from oned.cli.toolkit import waiting
+lazy from oned.cli.toolkit.session import Session
 
 _TIMEOUT_SECONDS = 3600
 
@@ -35,8 +34,6 @@ def waitable(function: Callable[..., Any]) -> Callable[..., Any]:
         for option in scheduling.OPTIONS:
             if option.name in kwargs.get("typed", ()):
                 raise CommandError(f"--wait cannot be combined with {option.name}.")
-        from oned.cli.toolkit import waiting  # noqa: PLC0415 (only --wait needs it)
-
         command = functools.partial(function, **kwargs)
         waiting.run(session, command, wait_timeout or _TIMEOUT_SECONDS, is_fixed=bool(wait_timeout))
 

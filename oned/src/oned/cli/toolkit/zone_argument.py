@@ -1,15 +1,14 @@
 """The argument ``[<zoneid>]``, which may be left out where only one zone can be meant."""
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from oned.cli.command import argument
 from oned.cli.toolkit.resource import ZONE, CommandError
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit import zones
+lazy from oned.cli.toolkit.session import Session
 
 Rule = Callable[[Mapping[str, Any]], bool]
 """Decides something from the values of a command's arguments and options."""
@@ -101,8 +100,6 @@ def _is_zone(session: Session, word: str) -> bool:
 
 def _default(session: Session, *, is_harmless: bool) -> int:
     """Return the ID of the zone that answers. Raise ``CommandError`` if another can be meant."""
-    from oned.cli.toolkit import zones  # noqa: PLC0415 (--help needs no client)
-
     own = zones.answering(session)
     if own is None or is_harmless or session.is_directed:
         return own or 0

@@ -5,7 +5,9 @@ import os
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy from lxml.etree import _Element
 
 from oned.base import textfiles
 from oned.base.constants import AUTHORITIES_PATH
@@ -21,9 +23,6 @@ from oned.cli.client import (
 from oned.cli.toolkit.resource import ZONE, CommandError, Resource
 from oned.cli.toolkit.session import Session
 from oned.model.calls.failures import FailureKind
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 ANSWER_SECONDS = 5.0
 """The timeout of calls whose answer the command can do without."""

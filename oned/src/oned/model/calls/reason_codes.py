@@ -2,11 +2,6 @@
 
 from enum import StrEnum
 
-from oned.model.tables.levels import Level
-
-LEVEL = Level.SHARED_FAULTS
-"""Codes are stored from this zone level on. For earlier rows, ``compat`` infers them."""
-
 
 class ReasonCode(StrEnum):
     """The cause of an error. The values are stored and sent to other zones: never change one."""

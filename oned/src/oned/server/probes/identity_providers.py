@@ -13,6 +13,8 @@ from oned.model.pools import search
 from oned.model.pools.paths import BodyPath
 from oned.server.probes.files import Background
 from oned.transactions.services import TransactionServices
+lazy from oned.api.logins.ldap import client
+lazy from oned.api.logins.oidc import provider
 
 PAUSE_SECONDS = 15.0
 RETRY_SECONDS = 5.0
@@ -58,8 +60,6 @@ class OpenId(_ProviderProbe):
         config = self._services.config
         if not (config.oidc.issuer and config.console.enabled):
             return ""
-        from oned.api.logins.oidc import provider  # noqa: PLC0415 - most zones never need it
-
         client = provider.Provider(config.oidc, self._services.sources)
         try:
             await client.login_url(provider.Challenge("", "", "", ""))
@@ -117,8 +117,6 @@ class Ldap(_ProviderProbe):
 
 def _ask(path: Path) -> list[str]:
     """Return the addresses of the unreachable directories in an LDAP file; [] if it is invalid."""
-    from oned.api.logins.ldap import client  # noqa: PLC0415 - most zones never need it
-
     try:
         return client.unreachable(path)
     except ConfigError:

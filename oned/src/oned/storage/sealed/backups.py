@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import msgspec
+lazy import pyrage
 
 from oned.base.errors import StorageError
 from oned.storage.sealed import envelope
@@ -100,15 +101,11 @@ def opened(path: Path, keyring: Keyring) -> Manifest | None:
 
 def build_deposit(files: Mapping[str, File], key: SealingKey) -> bytes:
     """Encrypt files that a server must put into its backups, but may not read."""
-    import pyrage  # noqa: PLC0415
-
     return bytes(pyrage.encrypt(msgspec.json.encode(files), key.recipients()))
 
 
 def read_deposit(deposit: bytes, key: RecoveryKey) -> dict[str, File] | None:
     """Decrypt the result of ``build_deposit``; None if it is damaged or for another key."""
-    import pyrage  # noqa: PLC0415
-
     try:
         return msgspec.json.decode(pyrage.decrypt(deposit, key.identities), type=dict[str, File])
     except pyrage.DecryptError, OSError, msgspec.MsgspecError:

@@ -17,6 +17,7 @@ from typing import IO, Self
 
 import msgspec
 from cryptography.exceptions import InvalidSignature
+lazy import pyrage
 
 from oned.base.errors import NewerRelease, StorageError
 from oned.storage import snapshot
@@ -55,8 +56,6 @@ def seal(
     Raises:
         StorageError: the key is damaged, or I/O failed.
     """
-    import pyrage  # noqa: PLC0415
-
     try:
         encoded = msgspec.Raw(msgspec.json.encode(details))
         label = msgspec.json.encode(_Label(FORMAT, purpose, snapshot.checksum(path), encoded))
@@ -117,8 +116,6 @@ def _decrypt(path: Path, archive: IO[bytes], key: RecoveryKey) -> None:
         KeyMissing: the key does not match, or the file's header is damaged.
         StorageError: the rest of the file is damaged or incomplete.
     """
-    import pyrage  # noqa: PLC0415
-
     with path.open("rb") as file, _Sink(archive) as sink:
         try:
             pyrage.decrypt_io(file, sink, key.identities)

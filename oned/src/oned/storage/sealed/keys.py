@@ -12,6 +12,7 @@ from typing import Any, Self
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+lazy import pyrage
 
 from oned.base import textfiles
 from oned.base.errors import StorageError
@@ -65,8 +66,6 @@ class SealingKey:
         Raises:
             StorageError: the key is malformed.
         """
-        import pyrage  # noqa: PLC0415
-
         try:
             return [pyrage.x25519.Recipient.from_str(self.recipient)]
         except pyrage.RecipientError:
@@ -83,15 +82,11 @@ class RecoveryKey:
 
     @classmethod
     def generate(cls) -> Self:
-        import pyrage  # noqa: PLC0415
-
         return cls([pyrage.x25519.Identity.generate()])
 
     @classmethod
     def read(cls, path: Path) -> Self:
         """Read a key file; raises StorageError."""
-        import pyrage  # noqa: PLC0415
-
         identities = []
         for number, line in _read_lines(path, "recovery key").items():
             try:

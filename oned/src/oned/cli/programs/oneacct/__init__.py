@@ -3,14 +3,11 @@
 The command, which has no subcommands, is in ``commands``.
 """
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare import vm_values
 from oned.cli.declare.program import Column, Program, amount
 from oned.cli.declare.values import byte_size, in_units, local_time, number, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 
 def _disk(record: _Element) -> str:

@@ -6,9 +6,11 @@ from dataclasses import replace
 from datetime import datetime
 from itertools import groupby
 from pathlib import Path
-from typing import TYPE_CHECKING
+lazy from zoneinfo import TZPATH, available_timezones
 
 import click
+lazy from lxml import etree
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceCommand
 from oned.cli.declare.values import number
@@ -18,11 +20,8 @@ from oned.cli.toolkit import layouts, reports
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, document_options
 from oned.cli.toolkit.tables import ListOptions, list_options
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.documents import print_document
+lazy from oned.cli.toolkit.session import Session
 
 
 @click.command("oneacct", cls=ResourceCommand)
@@ -66,8 +65,6 @@ def oneacct(
         return number(record, "VM/UID"), number(record, "OID") if split else 0
 
     if form:
-        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (slow to import)
-
         options.refuse_for_documents()
         print_document(fetch(), form, lists=("HISTORY",))
     elif options.csv or options.describe or options.delay_seconds is not None:
@@ -82,8 +79,6 @@ def oneacct(
 
 def _select(records: _Element, expression: str) -> list[_Element]:
     """Return the records that an XPath selects. Raise ``CommandError`` for any other result."""
-    from lxml import etree  # noqa: PLC0415 (help needs no XML parser)
-
     try:
         result = records.xpath(expression)
     except (etree.XPathError, ValueError) as error:
@@ -95,8 +90,6 @@ def _select(records: _Element, expression: str) -> list[_Element]:
 
 def _use_timezone(name: str) -> None:
     """Set this process's time zone, or raise ``CommandError`` if it is not installed."""
-    from zoneinfo import TZPATH, available_timezones  # noqa: PLC0415 (slow to import)
-
     # The C library silently takes UTC for a zone that it has no file for.
     is_installed = name in available_timezones() and any(Path(it, name).exists() for it in TZPATH)
     if name != "UTC" and not is_installed:

@@ -1,12 +1,9 @@
 """Declares ``oneacl``, which manages access control rules. ``create`` is in ``commands``."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.program import Column, Command, Program, identity
 from oned.cli.declare.values import Value, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 TYPES = {
     "VM": "V",

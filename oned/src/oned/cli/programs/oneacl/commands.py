@@ -1,7 +1,6 @@
 """Builds ``oneacl``, and adds ``create``, which parses an access rule from text."""
 
 import re
-from typing import TYPE_CHECKING
 
 from oned.cli.command import argument
 from oned.cli.programs.oneacl import PROGRAM, RIGHTS, TYPES
@@ -9,9 +8,10 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.model.access import acl
+lazy from oned.model.access.acl import ObjectType
+lazy from oned.model.access.permissions import Right
 
 _SCOPE = re.compile(r"([#@%])(\d{1,9})|\*")
 
@@ -48,9 +48,6 @@ def encode_rule(text: str) -> tuple[str, ...]:
     Raises:
         CommandError: with the part that is wrong and what it must be.
     """
-    from oned.model.access.acl import ObjectType  # noqa: PLC0415 (a list of rules needs none of it)
-    from oned.model.access.permissions import Right  # noqa: PLC0415
-
     words = text.split()
     if len(words) not in {3, 4}:
         raise CommandError(
@@ -81,8 +78,6 @@ def _scope(part: str, text: str, signs: str) -> int:
 
     ``signs`` are the allowed prefixes. Other text raises a ``CommandError`` that names ``part``.
     """
-    from oned.model.access import acl  # noqa: PLC0415
-
     match = _SCOPE.fullmatch(text)
     if not match or (match[1] and match[1] not in signs):
         allowed = ", ".join(f"{sign}<id>" for sign in signs)

@@ -3,7 +3,7 @@
 ``create`` and ``sched-update`` are in ``commands``.
 """
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import Argument, integer
@@ -20,9 +20,6 @@ from oned.cli.declare.program import (
 )
 from oned.cli.declare.values import joined, local_time, number, text
 from oned.cli.programs.onevm import schedules
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _STATUS = {"UPDATED": "UPDATED", "OUTDATED": "OUTDATED", "ONGOING": "BACKING_UP", "ERROR": "ERROR"}
 

@@ -1,7 +1,5 @@
 """Builds ``onebackupjob``, and adds ``create`` and ``sched-update``."""
 
-from typing import TYPE_CHECKING
-
 from oned.cli.declare import scheduling
 from oned.cli.declare.parameters import NAME, Given, Option, TemplateFile, attributes, template_text
 from oned.cli.programs.onebackupjob import PROGRAM
@@ -11,9 +9,8 @@ from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import Resource
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.template import Template
 
 _ATTRIBUTES = {
     "NAME": NAME,
@@ -46,8 +43,6 @@ def create(session: Session, typed: inputs.Words) -> None:
     A job covers only the VMs that it lists.
     Add a VM that is created later with "onebackupjob update".
     """
-    from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
-
     text = inputs.template(session, _TEMPLATE, typed)
     if any(option.name in typed for option in scheduling.OPTIONS):
         # In one call, so that a wrong schedule leaves no job behind.

@@ -1,6 +1,6 @@
 """Declares ``onegroup``, which manages groups of users. ``create`` is in ``commands``."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare import quotas
 from oned.cli.declare.parameters import Argument
@@ -16,9 +16,6 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import count, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 
 def _administers(member: _Element) -> str:

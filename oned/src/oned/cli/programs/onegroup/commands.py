@@ -1,20 +1,19 @@
 """Builds ``onegroup``, and adds ``create``, which also grants the members their rights."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from oned.base.constants import GROUP_CREATES, GROUP_VIEWS
 from oned.cli.command import argument
-from oned.cli.programs.oneacl.commands import encode_rule
 from oned.cli.programs.onegroup import PROGRAM
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.client import ApiError
+lazy from oned.cli.programs.oneacl.commands import encode_rule
+lazy from oned.cli.toolkit.session import Session
 
 CREATED = GROUP_CREATES
 
@@ -56,8 +55,6 @@ def create(
         raise CommandError("A name is needed: onegroup create NAME")
     if admin_user and not admin_password:
         raise CommandError("An administrator needs a password: --admin_password")
-    from oned.cli.client import ApiError  # noqa: PLC0415 (help needs no client)
-
     encode_rule(f"@0 {resources}/* CREATE *")
     created = [("group", int(session.call("one.group.allocate", name)))]
     group = created[0][1]

@@ -1,10 +1,7 @@
 """``onehook show`` and ``onehook log``."""
 
-# ruff: noqa: PLC0415  # --help needs no XML parser
-
 from base64 import b64decode
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 import click
 
@@ -19,9 +16,9 @@ from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource, document_options
 from oned.cli.toolkit.tables import Table
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.documents import print_document
+lazy from oned.cli.toolkit.sections import print_sections
+lazy from oned.cli.toolkit.session import Session
 
 _HOOK = Resource("hook")
 _RECORDS = "HOOKLOG/HOOK_EXECUTION_RECORD"
@@ -66,9 +63,6 @@ onehook = build(PROGRAM)
 @connected
 def show(session: Session, hookid: str, execution: int | None, form: str | None) -> None:
     """Show a hook and its executions."""
-    from oned.cli.toolkit.documents import print_document
-    from oned.cli.toolkit.sections import print_sections
-
     hook = session.document("one.hook.info", session.identify(_HOOK, hookid))
     path = "." if execution is None else f"{_RECORDS}[EXECUTION_ID='{execution}']"
     if (record := hook.find(path)) is None:
@@ -102,8 +96,6 @@ def log(
     **period: datetime | None,
 ) -> None:
     """List the executions of hooks."""
-    from oned.cli.toolkit.documents import print_document
-
     ends = (period["since"], period["until"])
     times = [int(moment.timestamp()) if moment else reports.NO_LIMIT for moment in ends]
     oid = reports.NO_LIMIT if hook is None else session.identify(_HOOK, hook)

@@ -7,7 +7,8 @@ prepares a host, and ``root_login`` runs it there.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.program import (
     DELETE,
@@ -22,9 +23,6 @@ from oned.cli.declare.program import (
 )
 from oned.cli.declare.values import Value, in_units, local_time, number, share, size, text, word
 from oned.cli.programs.onehost import inventory
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _STATES = (
     ("INIT", "init"),

@@ -3,19 +3,18 @@
 import re
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import EXIT_ERROR, ResourceCommand, argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import document_options
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.client import ApiError
+lazy from oned.cli.toolkit.documents import print_document
+lazy from oned.cli.toolkit.outages import through_outages
+lazy from oned.cli.toolkit.session import Session
 
 ANSWER_SECONDS = 100.0
 """Longer than the server's own limit, so that its explanation arrives."""
@@ -33,8 +32,6 @@ def check(session: Session, hostid: str, form: str | None) -> None:
     It changes nothing on the host. What could not be checked goes to standard error, as do the
     features that the host lacks. The exit code is 0 if there is no finding.
     """
-    from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (help needs no client)
-
     report = _ask(session, hostid)
     findings = report.findall("FINDINGS/FINDING")
     if form:
@@ -57,9 +54,6 @@ def _ask(session: Session, host: str) -> _Element:
 
     The check is retried if the leader fails during it, but not if the zone never answered.
     """
-    from oned.cli.client import ApiError  # noqa: PLC0415 (as above)
-    from oned.cli.toolkit.outages import through_outages  # noqa: PLC0415 (as above)
-
     with suppress(ApiError):  # The zone has answered. If this is a refusal, the check gets it too.
         session.call("one.system.version")
     patient = session.within(max(ANSWER_SECONDS, session.client.timeout_seconds))

@@ -1,14 +1,13 @@
 """Builds ``onehost``, and adds the commands that are more than one API call."""
 
 from functools import partial
-from typing import TYPE_CHECKING
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.parameters import Argument, Flag, Option
 from oned.cli.declare.program import CLUSTER
 from oned.cli.declare.values import number
-from oned.cli.polling import poll
 from oned.cli.programs.onehost import PROGRAM, STATE
 from oned.cli.programs.onehost.check import check
 from oned.cli.programs.onehost.monitoring import monitoring
@@ -19,11 +18,10 @@ from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import Resource
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.client import ClientError
+lazy from oned.cli.polling import poll
+lazy from oned.cli.programs.onehost.flush import Flush
+lazy from oned.cli.toolkit.session import Session
 
 CHECK_SECONDS = 30.0
 """How long ``create`` waits: longer than the server waits for a host that does not answer."""
@@ -58,8 +56,6 @@ def create(session: Session, typed: inputs.Words) -> None:
     Problems and their fixes go to standard error. The exit code is 0 once the host is
     registered, whatever the check finds.
     """
-    from oned.cli.client import ClientError  # noqa: PLC0415 (help needs no client)
-
     oid = session.call("one.host.allocate", *inputs.values(session, _ALLOCATE, typed))
     echo(f"ID: {oid}")
     if _NO_WAIT.name in typed:
@@ -124,8 +120,6 @@ def flush(session: Session, typed: inputs.Words) -> None:
     Progress goes to standard error. The exit code is 0 once the hosts are empty. The maintenance
     continues if you interrupt the command or the leader fails, until 'onehost enable' ends it.
     """
-    from oned.cli.programs.onehost.flush import Flush  # noqa: PLC0415 (help needs no client)
-
     hosts = session.identify_all(_HOST, typed[_HOSTS.name])
     Flush(session, hosts).run(wait=_NO_WAIT.name not in typed)
 
@@ -139,8 +133,6 @@ def enable(session: Session, typed: inputs.Words) -> None:
     """Let hosts run virtual machines, and end their maintenance."""
     hosts = session.identify_all(_HOST, typed[_HOSTS.name])
     if _BRING_BACK.name in typed:
-        from oned.cli.programs.onehost.flush import Flush  # noqa: PLC0415 (help needs no client)
-
         Flush(session, hosts).bring_back(wait=_NO_WAIT.name not in typed)
     else:
         session.act(_HOST, hosts, "enabled", lambda oid: session.call("one.host.status", oid, 0))

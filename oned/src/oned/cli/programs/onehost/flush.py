@@ -3,16 +3,13 @@
 import time
 from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 from oned.cli.declare.values import number
 from oned.cli.programs.onehost import STATE
 from oned.cli.terminal import echo
 from oned.cli.toolkit.outages import POLL_SECONDS, through_outages
 from oned.cli.toolkit.resource import CommandError
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _ENABLE = 0
 _DISABLE = 1

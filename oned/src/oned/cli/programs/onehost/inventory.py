@@ -1,12 +1,9 @@
 """The sections of ``onehost show`` about PCI devices and NUMA nodes."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.program import Column, Section
 from oned.cli.declare.values import Value, number, size, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _NODES = "HOST_SHARE/NUMA_NODES/NODE"
 _MARKS = {"-1": "-", "-2": "I"}

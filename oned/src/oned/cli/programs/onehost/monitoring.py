@@ -1,7 +1,7 @@
 """``onehost monitoring``: prints a host's recent samples of one metric."""
 
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -11,9 +11,7 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit import reports
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _METRICS = ("FREE_CPU", "FREE_MEMORY", "USED_CPU", "USED_MEMORY", "NETRX", "NETTX")
 _UNITS = ("K", "M", "G", "T")

@@ -4,7 +4,8 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING
+lazy import tempfile
+lazy from concurrent.futures import ThreadPoolExecutor
 
 import click
 
@@ -13,10 +14,9 @@ from oned.cli.programs.onehost import trust
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource
-
-if TYPE_CHECKING:
-    from oned.cli.programs.onehost.root_login import RootLogin
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.programs.onehost.root_login import RootLogin
+lazy from oned.cli.programs.onehost.script import build_script
+lazy from oned.cli.toolkit.session import Session
 
 CONCURRENT_MAX = 10
 """Hosts that install packages at the same time."""
@@ -50,8 +50,6 @@ def prepare(
     It changes no address or firewall, leaves guests running, and can be repeated. Without such a
     login, run the output of --script as root on each machine, and then 'onehost trust'.
     """
-    from oned.cli.programs.onehost.script import build_script  # noqa: PLC0415 (slow to import)
-
     users = _users(hosts)
     if prints:
         names = list(users) or ["HOST..."]
@@ -94,10 +92,6 @@ def _users(hosts: Sequence[str]) -> dict[str, str]:
 
 def _logins(users: Mapping[str, str], stack: ExitStack) -> list[RootLogin]:
     """Return a login for each host. They are closed with ``stack``."""
-    import tempfile  # noqa: PLC0415 (help needs neither)
-
-    from oned.cli.programs.onehost.root_login import RootLogin  # noqa: PLC0415
-
     # Not in TMPDIR, which may be too long for a socket's path.
     folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
     logins = [RootLogin(*login, folder / str(number)) for number, login in enumerate(users.items())]
@@ -129,8 +123,6 @@ def _apply(
     logins: Sequence[RootLogin], script: str, plans: Mapping[str, Mapping[str, list[str]]]
 ) -> tuple[dict[str, str], list[str]]:
     """Run the script on all hosts. Return the driver of each prepared host, and the errors."""
-    from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415 (slow to import)
-
     drivers = {}
     errors = []
     if any(plan["change"] for plan in plans.values()):

@@ -3,20 +3,19 @@
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.client import ApiError
+lazy from oned.cli.toolkit.outages import through_outages
+lazy from oned.cli.toolkit.session import Session
 
 ANSWER_SECONDS = 100.0
 """Longer than the server's own limit, so that its explanation arrives."""
@@ -146,8 +145,6 @@ def store(session: Session, machines: Sequence[Scanned], *, replace: bool) -> No
     Raises:
         CommandError: one of ``machines`` cannot be reached.
     """
-    from oned.cli.toolkit.outages import through_outages  # noqa: PLC0415 (help needs no client)
-
     for machine in machines:
         through_outages(partial(session.call, "one.host.trust", machine.name, machine.key, replace))
     names = [machine.name for machine in machines]
@@ -165,9 +162,6 @@ def store(session: Session, machines: Sequence[Scanned], *, replace: bool) -> No
 
 def _call(session: Session, method: str, name: str) -> _Element:
     """Call a method that waits for machines, and repeat it if the leader fails meanwhile."""
-    from oned.cli.client import ApiError  # noqa: PLC0415 (help needs no client)
-    from oned.cli.toolkit.outages import through_outages  # noqa: PLC0415 (as above)
-
     with suppress(ApiError):  # A zone that never answers is not waited for.
         session.call("one.system.version")
     patient = session.within(max(ANSWER_SECONDS, session.client.timeout_seconds))

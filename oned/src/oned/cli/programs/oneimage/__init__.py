@@ -6,7 +6,8 @@ with the help of the toolkit's ``retry`` and ``status_line``.
 """
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.agent.protocol import disk_types
 from oned.cli.declare import ownership, snapshots
@@ -37,9 +38,7 @@ from oned.cli.declare.program import (
 )
 from oned.cli.declare.values import if_set, local_time, numbered, size, text
 from oned.cli.programs.oneimage import backups
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from oned.model import work_phrases
 
 _STATE = numbered("STATE", "init rdy used disa lock err clon dele used lock lock")
 _TYPES = "OS, CDROM, DATABLOCK; KERNEL, RAMDISK, CONTEXT"
@@ -55,8 +54,6 @@ def _absolute(path: str) -> str:
 
 def _doing(order: _Element) -> str:
     """Return in plain words what a host does for an image's open order."""
-    from oned.model import work_phrases  # noqa: PLC0415 (only a busy image needs it)
-
     return work_phrases.of_order(text("ACTION")(order))
 
 

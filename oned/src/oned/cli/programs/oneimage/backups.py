@@ -1,12 +1,9 @@
 """The sections of ``oneimage show`` for an image that is a VM's backup."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.program import Column, Section, amount
 from oned.cli.declare.values import joined, local_time, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _INCREMENTS = "BACKUP_INCREMENTS/INCREMENT"
 

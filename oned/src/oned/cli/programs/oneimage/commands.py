@@ -1,7 +1,5 @@
 """Builds ``oneimage``, and adds ``create`` and ``restore``."""
 
-from typing import TYPE_CHECKING
-
 from oned.cli.command import argument
 from oned.cli.declare.parameters import Choice, Flag, Option, integer, template_text
 from oned.cli.programs.oneimage import DATASTORE, PROGRAM, TEMPLATE
@@ -10,9 +8,8 @@ from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import Resource
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.programs.oneimage import upload
+lazy from oned.cli.toolkit.session import Session
 
 _DRY = Flag("", "--dry", "Print the template and change nothing")
 _ALWAYS = Flag("", "--upload", "Fail unless PATH is a file on this machine", "always")
@@ -44,8 +41,6 @@ def create(session: Session, typed: inputs.Words) -> None:
     If PATH is a file on this machine, it is uploaded, and the command waits until the image is
     ready. Run the same command again to continue an interrupted upload.
     """
-    from oned.cli.programs.oneimage import upload  # noqa: PLC0415 (help needs no XML parser)
-
     if _DRY.name in typed:
         echo(inputs.template(session, TEMPLATE, typed))
         return

@@ -5,7 +5,8 @@ app* is the reverse (``publishing``). Continue with ``commands``, which adds the
 """
 
 import time
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import NAME, Given, Option, TemplateFile, attributes, template_text
@@ -24,9 +25,7 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import local_time, number, numbered, size, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from oned.template import apps
 
 STATE = numbered("STATE", "ini rdy lck err dis")
 TYPE = numbered("TYPE", "UNKNOWN IMAGE VMTEMPLATE SERVICE_TEMPLATE")
@@ -41,8 +40,6 @@ _MARKET = Option("-m", "--marketplace", "id|name", "Its marketplace", of="market
 
 def decoded(app: _Element, path: str) -> str:
     """Decode the base64 text at ``path`` in the app's XML; "" if it is missing or invalid."""
-    from oned.template import apps  # noqa: PLC0415 (--help needs no XML parser)
-
     return apps.decoded(app, path)
 
 

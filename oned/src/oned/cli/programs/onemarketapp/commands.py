@@ -1,7 +1,5 @@
 """Builds ``onemarketapp``, and adds the commands that are several API calls."""
 
-from typing import TYPE_CHECKING
-
 import click
 
 from oned.cli.command import argument
@@ -13,11 +11,10 @@ from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import Resource
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
-
-# ruff: noqa: PLC0415 (help needs no API client or XML parser)
+lazy from oned.cli.programs.onemarketapp import downloading, publishing
+lazy from oned.cli.programs.onemarketapp.exporting import Export
+lazy from oned.cli.programs.onevm import saving
+lazy from oned.cli.toolkit.session import Session
 
 _APP = Resource("marketapp")
 _EXPORT = (
@@ -53,8 +50,6 @@ def export(session: Session, appid: str, name: str, typed: inputs.Words) -> None
 
     The images are LOCKED until they are downloaded. A new VM waits for them.
     """
-    from oned.cli.programs.onemarketapp.exporting import Export
-
     datastore, files, vm_name, base, only_image = inputs.values(session, _EXPORT, typed)
     app = session.document("one.marketapp.info", session.identify(_APP, appid))
     work = Export(session, int(datastore), int(files))
@@ -70,8 +65,6 @@ def export(session: Session, appid: str, name: str, typed: inputs.Words) -> None
 @connected
 def download(session: Session, appid: str, path: str) -> None:
     """Save the file of an image app on this machine, and verify its checksum."""
-    from oned.cli.programs.onemarketapp import downloading
-
     downloading.download(session, session.identify(_APP, appid), path)
 
 
@@ -82,8 +75,6 @@ def download(session: Session, appid: str, path: str) -> None:
 @connected
 def import_template(session: Session, templateid: str, typed: inputs.Words) -> None:
     """Publish a VM template and its images. The last ID is that of the template's app."""
-    from oned.cli.programs.onemarketapp import publishing
-
     market, name, with_images = inputs.values(session, _IMPORT, typed)
     oid = session.identify(Resource("template"), templateid)
     market_id = publishing.choose_market(session, int(market))
@@ -97,9 +88,6 @@ def import_template(session: Session, templateid: str, typed: inputs.Words) -> N
 @connected
 def import_vm(session: Session, vmid: str, typed: inputs.Words) -> None:
     """Save a VM that is powered off as a template, and publish that with its images."""
-    from oned.cli.programs.onemarketapp import publishing
-    from oned.cli.programs.onevm import saving
-
     market, name, with_images = inputs.values(session, _IMPORT, typed)
     market_id = publishing.choose_market(session, int(market))
     vm_id = session.identify(Resource("vm"), vmid)

@@ -1,12 +1,8 @@
 """Tracks the objects that one command creates, and deletes them again after an error."""
 
-from typing import TYPE_CHECKING
-
 from oned.cli.client import ApiError, ClientError
 from oned.cli.terminal import echo
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 
 class Created:

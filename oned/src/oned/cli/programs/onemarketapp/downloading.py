@@ -6,7 +6,8 @@ import time
 import urllib.request as urllib
 from http.client import HTTPException
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.agent.errors import Failed
 from oned.agent.protocol.bucket import signed_url
@@ -17,11 +18,7 @@ from oned.cli.programs.onemarketapp import STATE, TYPE
 from oned.cli.toolkit.resource import CommandError
 from oned.resources.markets import attributes
 from oned.template import Template
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _SILENCE_SECONDS = 60
 

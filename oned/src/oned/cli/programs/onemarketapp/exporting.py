@@ -6,7 +6,8 @@ A *template app* is a VM template whose disks are other apps.
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.base.errors import TemplateError
 from oned.cli.declare.values import number
@@ -17,11 +18,7 @@ from oned.cli.toolkit import zones
 from oned.cli.toolkit.resource import CommandError, Resource
 from oned.template import Template, apps
 from oned.template.apps import NAMING_IMAGE, POSITION
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 __all__ = ["NAMING_IMAGE", "POSITION", "Export"]
 

@@ -2,7 +2,8 @@
 
 import base64
 import secrets
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.parameters import template_text
 from oned.cli.declare.values import number, numbered
@@ -14,11 +15,7 @@ from oned.cli.toolkit.resource import CommandError, Resource
 from oned.config.restricted import BANDWIDTH_LIMITS, FILTERS
 from oned.template import warnings
 from oned.template.types import BOOLEAN
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _IMAGE_TYPE = numbered("TYPE", "OS CDROM DATABLOCK")
 _NAMING_NETWORK = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")

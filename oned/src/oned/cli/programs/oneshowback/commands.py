@@ -1,9 +1,9 @@
 """``oneshowback list`` and ``oneshowback calculate``."""
 
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceGroup
 from oned.cli.programs.oneshowback import PROGRAM
@@ -11,11 +11,8 @@ from oned.cli.toolkit import layouts, reports
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import document_options
 from oned.cli.toolkit.tables import ListOptions, list_options
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.documents import print_document
+lazy from oned.cli.toolkit.session import Session
 
 _MONTH = click.DateTime(["%m/%Y", "%Y-%m", *reports.TIME.formats])
 _start = click.option("-s", "--start", type=_MONTH, metavar="MM/YYYY", help="The first month")
@@ -53,8 +50,6 @@ def list_costs(
         return records
 
     if form:
-        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (slow to import)
-
         options.refuse_for_documents()
         print_document(fetch(), form, lists=("SHOWBACK",))
     else:

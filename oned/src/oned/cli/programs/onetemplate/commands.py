@@ -1,25 +1,24 @@
 """Builds ``onetemplate``, and adds ``delete`` and ``instantiate``, which creates VMs."""
 
 import functools
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.command import argument
 from oned.cli.declare import vm_options
 from oned.cli.declare.parameters import Flag, Option, TemplateFile, integer
 from oned.cli.programs.onetemplate import PROGRAM, RECURSIVE
-from oned.cli.programs.onetemplate.user_inputs import answer
 from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
-from oned.cli.toolkit.placement import print_placement
 from oned.cli.toolkit.resource import CommandError, Resource
 from oned.cli.toolkit.wait_options import waitable
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.programs.onetemplate.deleting import delete_with_images
+lazy from oned.cli.programs.onetemplate.user_inputs import answer
+lazy from oned.cli.toolkit.placement import print_placement
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.template import Template
 
 _TEMPLATE = Resource("template")
 _INDEX = "%i"
@@ -46,8 +45,6 @@ def delete(session: Session, identity: str, typed: inputs.Words) -> None:
     With --recursive, images that cannot be deleted stay, such as one that a VM uses. They are
     listed on standard error, and the exit code is still 0.
     """
-    # Imported late: help needs no client.
-    from oned.cli.programs.onetemplate.deleting import delete_with_images  # noqa: PLC0415
 
     def delete_one(oid: int) -> None:
         if RECURSIVE.name in typed:
@@ -107,8 +104,6 @@ def extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
         CommandError: an input is missing, or would set an attribute that the template's owner may
             not set.
     """
-    from oned.template import Template  # noqa: PLC0415 (help needs no XML parser)
-
     source = session.document("one.template.info", oid)
 
     def vector(name: str) -> dict[str, str]:

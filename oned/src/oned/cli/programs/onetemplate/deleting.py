@@ -1,15 +1,11 @@
 """Deletes a template with its images, and reports those that the API silently keeps."""
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.client import ApiError
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import Resource
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _IMAGE = Resource("image")
 _BEING_DELETED = "7"

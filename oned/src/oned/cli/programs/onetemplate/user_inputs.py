@@ -6,6 +6,8 @@ import click
 
 from oned.base.printable import one_line
 from oned.cli.toolkit.resource import CommandError
+lazy from oned.template.types import BOOLEAN
+lazy from oned.template.user_inputs import UserInput
 
 
 def answer(name: str, definition: str) -> str:
@@ -18,9 +20,6 @@ def answer(name: str, definition: str) -> str:
         CommandError: the input is mandatory and not "fixed", has no default, and there is no
             terminal.
     """
-    from oned.template.types import BOOLEAN  # noqa: PLC0415 (--help needs no XML parser)
-    from oned.template.user_inputs import UserInput  # noqa: PLC0415
-
     question = UserInput.parse(definition)
     is_mandatory, kind, description, choices, default = question
 

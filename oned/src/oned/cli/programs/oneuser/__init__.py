@@ -5,7 +5,8 @@ be restricted to one of its user's groups, the effective group (EGID).
 """
 
 import time
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.declare import quotas
 from oned.cli.declare.parameters import Argument, Flag, Option
@@ -21,9 +22,6 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import text, word
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _NO_EGID = "-1"
 _NEVER = -1

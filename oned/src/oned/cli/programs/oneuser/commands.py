@@ -5,10 +5,15 @@ Those about login tokens are in ``tokens``.
 
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import quote
+lazy import base64
+lazy import hashlib
 
 import click
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives import serialization
+lazy from lxml.etree import _Element
 
 from oned.base import textfiles
 from oned.cli.command import argument
@@ -19,11 +24,10 @@ from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import GROUP, USER, CommandError
 from oned.cli.toolkit.tables import ListOptions, Table
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.agent.pem import key_fault
+lazy from oned.cli.toolkit.documents import print_document, shown_as_template
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.model.accounts import passwords
 
 CORE = "core"
 
@@ -145,9 +149,6 @@ def umask(session: Session, identities: str, mask: str | None) -> None:
         session.call("one.user.update", user, template_text(("UMASK", mask or "")), 1)
         if mask:
             return
-        # Imported late: help needs no XML parser.
-        from oned.cli.toolkit.documents import shown_as_template  # noqa: PLC0415
-
         account = session.document("one.user.info", user)
         session.call("one.user.update", user, shown_as_template(account, "TEMPLATE", ["UMASK"]), 0)
 
@@ -173,14 +174,6 @@ def _escape(words: Iterable[str]) -> list[str]:
 @connected
 def key(_session: Session, key: str | None) -> None:
     """Print the public key of a private SSH key: the password of users with the driver ssh."""
-    # Imported late: nothing else here needs it.
-    import base64  # noqa: PLC0415
-
-    from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415
-    from cryptography.hazmat.primitives import serialization  # noqa: PLC0415
-
-    from oned.agent.pem import key_fault  # noqa: PLC0415
-
     path = Path(key) if key else Path("~/.ssh/id_rsa").expanduser()
     try:
         content = textfiles.read_text(path).encode()
@@ -218,8 +211,6 @@ def passwdsearch(
         if user.findtext("AUTH_DRIVER") != driver or not _has_password(user, password):
             pool.remove(user)
     if as_xml:
-        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (as in ``programs``)
-
         print_document(pool, "xml")
         return
     options = ListOptions(columns=("ID", "NAME", "AUTH", "PASSWORD"), csv=as_csv)
@@ -228,8 +219,6 @@ def passwdsearch(
 
 def _has_password(user: _Element, wanted: str) -> bool:
     """Return True if the user's PASSWORD is ``wanted``, or a salted hash of that digest."""
-    from oned.model.accounts import passwords  # noqa: PLC0415 (loads OpenSSL)
-
     stored = user.findtext("PASSWORD") or ""
     if passwords.is_slow_hash(stored) and passwords.is_digest(wanted):
         return passwords.HashInput.salted_like(wanted, stored).compute() == stored
@@ -261,8 +250,6 @@ def _password(session: Session, given: str | None, *, read_file: bool, sha256: b
     else:
         secret = given
     if sha256:
-        import hashlib  # noqa: PLC0415 (loads OpenSSL)
-
         _check_length(session, secret)
         return hashlib.sha256(secret.encode()).hexdigest()
     return str(secret)

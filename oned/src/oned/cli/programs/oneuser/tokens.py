@@ -7,23 +7,21 @@ tokens instead.
 """
 
 import os
-import shlex
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import hashlib
+lazy import shlex
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.terminal import ask_password, echo, read_stdin
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import GROUP, USER, CommandError
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 SELF = -1
 NO_EGID = -1
@@ -239,8 +237,6 @@ def _file_of(user: _Element, token: _Element) -> tuple[Path, str]:
 
     The path is ``~/.one/<hash>.token``, as with OpenNebula's commands.
     """
-    import hashlib  # noqa: PLC0415 (a command starts for each call: what few need is loaded late)
-
     content = f"{user.findtext('NAME')}:{token.findtext('TOKEN')}"
     name = hashlib.md5(content.encode(), usedforsecurity=False).hexdigest()
     return Path(f"~/.one/{name}.token").expanduser(), content

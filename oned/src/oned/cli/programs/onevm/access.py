@@ -1,21 +1,16 @@
 """Commands that reach a guest through the API's tunnel."""
 
-# ruff: noqa: PLC0415  # other commands must not wait for asyncio and the HTTP library
-
-import shlex
-import shutil
-from typing import TYPE_CHECKING
+lazy import shlex
+lazy import shutil
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.programs.onevm import connections
+lazy from oned.cli.toolkit.session import Session
 
 _VM = Resource("vm")
 _VIEWER = "vncviewer"
@@ -36,8 +31,6 @@ _local_option = click.option(
 @connected
 def console(session: Session, vmid: str) -> None:
     """Connect to the serial console of a VM. Ctrl+] leaves it."""
-    from oned.cli.programs.onevm import connections
-
     connections.console(session.client, session.identify(_VM, vmid))
 
 
@@ -51,8 +44,6 @@ def vnc(session: Session, vmid: str, viewer: str | None, local_port: int | None)
 
     With --local-port, or if no viewer is installed, it prints an address for your own viewer.
     """
-    from oned.cli.programs.onevm import connections
-
     default = _VIEWER if not local_port and shutil.which(_VIEWER) else ""
     path = f"{session.identify(_VM, vmid)}/vnc"
     command = _words("--vnc", viewer or default)
@@ -77,8 +68,6 @@ def port_forward(
     stdio: bool,
 ) -> None:
     """Forward a local port to a TCP port of a guest."""
-    from oned.cli.programs.onevm import connections
-
     if stdio and local_port:
         raise CommandError("Give only one of --stdio and --local-port.")
     vm = session.identify(_VM, vmid)
@@ -110,8 +99,6 @@ def ssh(
     direct: bool,
 ) -> None:
     """Log in to a guest with ssh, as root by default."""
-    from oned.cli.programs.onevm import connections
-
     options = _words("--ssh-options", ssh_options)
     if any(word.startswith("-p") for word in options):
         raise CommandError("Give the guest's port with --port, not in --ssh-options.")

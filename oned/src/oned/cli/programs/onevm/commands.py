@@ -1,7 +1,6 @@
 """Builds ``onevm``, and adds ``log``, ``why`` and the other modules' click commands."""
 
 import time
-from typing import TYPE_CHECKING
 
 from oned.cli.command import argument
 from oned.cli.declare.values import number
@@ -15,11 +14,11 @@ from oned.cli.programs.onevm import (
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
-from oned.cli.toolkit.placement import print_placement
 from oned.cli.toolkit.resource import Resource, document_options
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.documents import print_document
+lazy from oned.cli.toolkit.placement import print_placement
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.model.work_phrases import readable
 
 onevm = build(PROGRAM)
 for _command in (
@@ -41,10 +40,6 @@ def log(session: Session, vmid: str, form: str | None) -> None:
     The log is replicated, so it is the same after a failover.
     Scripts should read --json or --xml, which have the stored wording.
     """
-    # Imported late: help needs no XML parser.
-    from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
-    from oned.model.work_phrases import readable  # noqa: PLC0415
-
     entries = session.document("one.vm.log", session.identify(Resource("vm"), vmid))
     if form:
         print_document(entries, form, lists=["ENTRY"])
@@ -60,8 +55,6 @@ def log(session: Session, vmid: str, form: str | None) -> None:
 @connected
 def why(session: Session, vmid: str, form: str | None) -> None:
     """Show where the scheduler would put a VM, and what excludes each other host."""
-    from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
-
     placement = session.document("one.vm.why", session.identify(Resource("vm"), vmid))
     if form:
         print_document(placement, form, lists=["HOST", "NIC", "NOTE"])

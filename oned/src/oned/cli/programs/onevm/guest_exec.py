@@ -2,8 +2,7 @@
 
 import os
 import time
-from base64 import b64decode, b64encode
-from typing import TYPE_CHECKING
+lazy from base64 import b64decode, b64encode
 
 import click
 
@@ -11,9 +10,9 @@ from oned.cli.command import EXIT_ERROR, ResourceCommand, argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import Resource
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.client import ClientError
+lazy from oned.cli.toolkit.outages import is_outage
+lazy from oned.cli.toolkit.session import Session
 
 _VM = Resource("vm")
 _POLL_SECONDS = 0.5
@@ -73,9 +72,6 @@ def _start(session: Session, vmids: str, method: str, *parameters: str, wait: bo
 
 def _result(session: Session, vm: int) -> dict[str, str]:
     """Poll the VM until its guest command has ended, and return the QEMU_GA_EXEC attributes."""
-    from oned.cli.client import ClientError  # noqa: PLC0415 (--help needs no client)
-    from oned.cli.toolkit.outages import is_outage  # noqa: PLC0415 (as above)
-
     failures = 0
     while True:
         try:

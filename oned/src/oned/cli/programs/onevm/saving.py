@@ -6,7 +6,8 @@ The server builds the template, and this module has each disk copied to an image
 import time
 from collections.abc import Iterable
 from functools import partial
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.client import ClientError
 from oned.cli.declare.parameters import template_text
@@ -15,11 +16,7 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.outages import POLL_SECONDS, through_outages
 from oned.cli.toolkit.resource import CommandError
 from oned.model.vm_states import State
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _IMAGE_LOCKED = (4, 9, 10)
 _IMAGE_ERROR = 5

@@ -1,7 +1,6 @@
 """``onevm sched-update``, and charters: series of scheduled actions that limit a VM's life."""
 
 import time
-from typing import TYPE_CHECKING
 
 import click
 
@@ -12,9 +11,9 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs, layouts
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource, edited
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.client import ApiError
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.template import Template
 
 _VM = Resource("vm")
 _NAME = "SCHED_ACTION"
@@ -39,8 +38,6 @@ def update_command(name: str, owner: Resource = _VM, called: str = "vmid") -> cl
 
         Without a file they are read from a pipe, or $EDITOR is opened.
         """
-        from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
-
         (sched_id,) = inputs.values(session, [SCHED_ID], typed)
         oid = session.identify(owner, named[called])
         action = session.document(f"{owner.prefix}.info", oid).find(f"{PATH}[ID='{sched_id}']")
@@ -68,8 +65,6 @@ def create_chart(session: Session, vmid: str) -> None:
 
     By default the VM is suspended in 14 days, and terminated 14 days after that.
     """
-    from oned.cli.client import ApiError  # noqa: PLC0415 (as above)
-
     charter = layouts.setting("onevm", "charters", _read_charter) or _DEFAULT_CHARTER
     vm = session.identify(_VM, vmid)
     due = int(time.time())

@@ -1,15 +1,13 @@
 """Shows and deletes scheduled actions. ``schedule_commands`` has the commands with more steps."""
 
 import time
-from typing import TYPE_CHECKING
 
-from oned.cli.declare import scheduling
+lazy from lxml.etree import _Element
+
 from oned.cli.declare.parameters import Argument, integer
 from oned.cli.declare.program import Column, Command, On, Section
 from oned.cli.declare.values import Value, number, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from oned.cli.declare import scheduling
 
 PATH = "TEMPLATE/SCHED_ACTION"
 SCHED_ID = Argument("sched_id", convert=integer)

@@ -3,7 +3,7 @@
 An operation in progress runs as a series of steps, which may send orders to hosts.
 """
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.program import (
@@ -12,9 +12,7 @@ from oned.cli.declare.program import (
 )
 from oned.cli.declare.values import duration, if_set, local_time, numbered, text
 from oned.cli.programs.onevm import backups, schedules, security, snapshots
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from oned.model import work_phrases
 
 
 def _cell(tag: str, width: int) -> Column:
@@ -39,8 +37,6 @@ def _step(operation: _Element) -> str:
 
 def _doing(entry: _Element) -> str:
     """Return in plain words what an order, or the current step of an operation, does."""
-    from oned.model import work_phrases  # noqa: PLC0415 (only a busy VM needs it)
-
     if entry.tag == "ORDER":
         return work_phrases.of_order(text("ACTION")(entry))
     return work_phrases.of_step(text("KIND")(entry), text("STEP")(entry))

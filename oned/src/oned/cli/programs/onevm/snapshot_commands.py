@@ -1,7 +1,5 @@
 """``onevm save``, and the commands that list snapshots."""
 
-from typing import TYPE_CHECKING
-
 import click
 
 from oned.cli.command import ResourceCommand, argument
@@ -10,9 +8,8 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource
 from oned.cli.toolkit.tables import Table
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.programs.onevm import saving
+lazy from oned.cli.toolkit.session import Session
 
 
 @click.command("save", ResourceCommand)
@@ -26,8 +23,6 @@ def save(session: Session, vmid: str, name: str, *, persistent: bool) -> None:
 
     The command waits until the disks are copied.
     """
-    from oned.cli.programs.onevm import saving  # noqa: PLC0415 (help needs no API client)
-
     oid = session.identify(Resource("vm"), vmid)
     echo(f"Template ID: {saving.save(session, oid, name, persistent=persistent)}")
 

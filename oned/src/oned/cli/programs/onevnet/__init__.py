@@ -1,7 +1,8 @@
 """Declares ``onevnet``, which manages virtual networks. ``updatear`` is in ``commands``."""
 
 import re
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.cli.declare import address_ranges, ownership
 from oned.cli.declare.parameters import (
@@ -30,9 +31,6 @@ from oned.cli.declare.program import (
     id_list,
 )
 from oned.cli.declare.values import count, if_set, joined, numbered, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 _ADDRESSES = ("MAC", "IP", "IP6_GLOBAL", "IP6_ULA", "IP6")
 COMPUTED_IN_RANGE = ("LEASES", "USED_LEASES", *(f"{kind}_END" for kind in _ADDRESSES))

@@ -1,7 +1,5 @@
 """Builds ``onevnet``, and adds ``updatear``, which edits an address range."""
 
-from typing import TYPE_CHECKING
-
 import click
 
 from oned.cli.command import argument
@@ -11,9 +9,8 @@ from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource, edited
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
+lazy from oned.template import Template
 
 _VNET = Resource("vnet")
 
@@ -33,8 +30,6 @@ def updatear(
 
     Without a file it is read from a pipe, or $EDITOR is opened.
     """
-    from oned.template import Template  # noqa: PLC0415 (help needs no XML parser)
-
     oid = session.identify(_VNET, vnetid)
     [range_id] = map(str, inputs.values(session, [RANGE_ID], typed))
     stored = session.document("one.vn.info", oid).find(f"AR_POOL/AR[AR_ID='{range_id}']")

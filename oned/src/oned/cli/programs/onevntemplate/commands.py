@@ -1,7 +1,5 @@
 """Builds ``onevntemplate``, and adds ``instantiate``, which creates networks from a template."""
 
-from typing import TYPE_CHECKING
-
 from oned.cli.command import argument
 from oned.cli.declare.address_ranges import RANGE
 from oned.cli.declare.parameters import Option
@@ -11,9 +9,7 @@ from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _TEMPLATE = Resource("vntemplate")
 _NAME = Option("", "--name", "name", "Name of the network; %i in it counts those of --multiple")

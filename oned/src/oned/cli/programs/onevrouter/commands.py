@@ -1,7 +1,5 @@
 """Builds ``onevrouter``, and adds ``instantiate``, which creates a router's VMs."""
 
-from typing import TYPE_CHECKING
-
 from oned.cli.command import argument
 from oned.cli.declare import vm_options
 from oned.cli.declare.parameters import Option, TemplateFile
@@ -12,9 +10,7 @@ from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import Resource
 from oned.cli.toolkit.wait_options import waitable
-
-if TYPE_CHECKING:
-    from oned.cli.toolkit.session import Session
+lazy from oned.cli.toolkit.session import Session
 
 _ROUTER = Resource("vrouter")
 _OPTIONS = (

@@ -5,7 +5,7 @@ modules. ``survey`` asks the servers for their status. ``connecting`` sets up a 
 ``first_contact`` has verified the zone.
 """
 
-from typing import TYPE_CHECKING
+lazy from lxml.etree import _Element
 
 from oned.cli.declare.parameters import TemplateFile
 from oned.cli.declare.program import (
@@ -21,9 +21,6 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import text, word
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 SILENT = "silent"
 """The STATE that ``onezone list`` gives a zone of the federation that does not answer."""

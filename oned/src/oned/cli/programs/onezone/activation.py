@@ -3,22 +3,18 @@
 An imported zone then adopts, or takes over, the existing VMs and images.
 """
 
-from typing import TYPE_CHECKING
-
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceCommand
-from oned.cli.polling import attempts
 from oned.cli.terminal import echo
-from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import zone_argument
-from oned.template import Template
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from oned.cli.polling import attempts
+lazy from oned.cli.toolkit import outages
+lazy from oned.template import Template
 
 
 @click.command("activate", cls=ResourceCommand)

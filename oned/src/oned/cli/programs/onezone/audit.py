@@ -13,7 +13,7 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import USER
 from oned.cli.toolkit.session import Session
-from oned.model.audit import sentences
+lazy from oned.model.audit import sentences
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _OBJECT = re.compile(r"([A-Za-z]+)(?::([0-9]{1,9})|(:.+))?")

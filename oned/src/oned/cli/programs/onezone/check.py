@@ -16,11 +16,12 @@ from oned.cli.toolkit import zones
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError, document_options
 from oned.cli.toolkit.session import Session
-from oned.fitness import problem_list
 from oned.fitness.impairments import DATABASE
 from oned.fitness.overview import Overview, State
 from oned.fitness.problems import Concern
 from oned.model.calls.failures import Code, FailureKind
+lazy from oned.cli.toolkit.documents import print_document
+lazy from oned.fitness import problem_list
 
 EXIT_PROBLEMS = 1
 
@@ -74,8 +75,6 @@ def check(
     zone = session.document("one.zone.info", number)
     result = _examine(session, zone)
     if form:
-        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (rarely needed)
-
         print_document(_document(zone, result), form, lists=_LISTS)
     else:
         _print(result)

@@ -9,13 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.client import ApiError, Client, ClientError, UntrustedError
 from oned.cli.command import argument
-from oned.cli.programs.onezone import PROGRAM, SILENT, survey, zone_advice
+from oned.cli.programs.onezone import PROGRAM, SILENT
 from oned.cli.programs.onezone.activation import activate
 from oned.cli.programs.onezone.audit import audit
 from oned.cli.programs.onezone.check import check
@@ -37,15 +37,20 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import always, zone_argument
-from oned.fitness import problem_list
 from oned.manual import cite
-from oned.template import Template, Vector
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-    from oned.config import kinds
-    from oned.fitness.overview import Overview
+lazy from oned.cli.programs.onezone import (
+    first_server,
+    invitations,
+    survey,
+    zone_advice,
+)
+lazy from oned.cli.programs.onezone.companions import command
+lazy from oned.cli.settings import default_path
+lazy from oned.cli.toolkit import own_zone
+lazy from oned.config import kinds
+lazy from oned.fitness import problem_list
+lazy from oned.fitness.overview import Overview
+lazy from oned.template import Template, Vector
 
 UNKNOWN = "-"
 
@@ -224,9 +229,6 @@ def server_add(
             "\t-r, --rpc: Zone server RPC endpoint\n"
             "\t-g, --grpc-endpoint: Zone server gRPC endpoint"
         )
-    from oned.cli.programs.onezone import first_server, invitations  # noqa: PLC0415 (slow to load)
-    from oned.config import kinds  # noqa: PLC0415
-
     server = {"NAME": name, "ENDPOINT": rpc or ""}
     if rpc:
         _check("--rpc", rpc, kinds.Endpoint())
@@ -263,11 +265,6 @@ def server_invite(session: Session, zoneid: str, serverid: str) -> None:
     Run this as root on the server that has the zone's CA, after adding the server. The printed
     command works once, within an hour.
     """
-    # Imported late: it loads the database's package, which no other command here needs.
-    from oned.cli.programs.onezone import invitations  # noqa: PLC0415
-    from oned.cli.settings import default_path  # noqa: PLC0415
-    from oned.cli.toolkit import own_zone  # noqa: PLC0415
-
     session = own_zone.session_for(session, default_path())
     zone = session.document("one.zone.info", session.identify(ZONE, zoneid))
     echo(invitations.invite(zone, serverid))
@@ -450,10 +447,6 @@ def configure(
     restarted. Repeat this when an address or serveradmin's password has changed, and then run
     "onezone serversync" on the other servers.
     """
-    from oned.cli.programs.onezone.companions import command  # noqa: PLC0415 (slow to load)
-    from oned.cli.settings import default_path  # noqa: PLC0415
-    from oned.cli.toolkit import own_zone  # noqa: PLC0415
-
     path = config or default_path()
     command.configure(own_zone.session_for(session, path), programs, path, **flags)
 

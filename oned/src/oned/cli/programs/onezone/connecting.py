@@ -4,9 +4,9 @@ It sends no credentials, and writes nothing until the endpoint is verified.
 """
 
 import os
-import shlex
 from pathlib import Path
 from urllib.parse import urlsplit
+lazy import shlex
 
 import click
 
@@ -14,11 +14,11 @@ from oned.cli import authorities
 from oned.cli.client import ClientError, client_from_environment
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.credentials import CredentialsError, find_session
-from oned.cli.programs.onezone import first_contact
 from oned.cli.terminal import echo
 from oned.cli.toolkit import zones
 from oned.cli.toolkit.resource import CommandError
 from oned.manual import cite
+lazy from oned.cli.programs.onezone import first_contact
 
 
 @click.command(cls=ResourceCommand, name="connect")

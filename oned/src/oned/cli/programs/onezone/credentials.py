@@ -7,12 +7,12 @@ import click
 from oned.base.constants import CREDENTIAL_MIGRATIONS
 from oned.cli.command import ResourceCommand
 from oned.cli.terminal import echo
-from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import always, zone_argument
 from oned.manual import cite
+lazy from oned.cli.toolkit import outages
 
 _STALL_SECONDS = 120
 """How long the command waits for a conversion that makes no progress."""

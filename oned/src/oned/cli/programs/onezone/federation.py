@@ -4,9 +4,9 @@ import os
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.base import textfiles
 from oned.base.constants import FEDERATION_TOKEN_PREFIX
@@ -17,20 +17,17 @@ from oned.cli.command import ResourceGroup, argument
 from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import local_time, text
-from oned.cli.polling import attempts
 from oned.cli.programs.onezone import recovery
 from oned.cli.programs.onezone.keys import replace_key
 from oned.cli.terminal import echo, has_terminal, read_stdin_line
-from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.tables import Table
 from oned.model.calls.failures import Code
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
+lazy from oned.cli.polling import attempts
+lazy from oned.cli.toolkit import outages
+lazy from oned.net.pki import files
 
 POLL_SECONDS = 0.1
 
@@ -210,8 +207,6 @@ def _replace_credentials(before: str, after: str) -> None:
 
     A file that cannot be written only gives a message.
     """
-    from oned.net.pki import files  # noqa: PLC0415 (slow to load)
-
     for path in credentials.files_with(os.environ, before):
         try:
             files.write(path.resolve(), f"{after}\n".encode(), files.PRIVATE)

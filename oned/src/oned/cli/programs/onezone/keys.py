@@ -6,13 +6,13 @@ from typing import BinaryIO
 import click
 
 from oned.cli.command import ResourceCommand
-from oned.cli.polling import poll
 from oned.cli.terminal import echo
-from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import always, zone_argument
+lazy from oned.cli.polling import poll
+lazy from oned.cli.toolkit import outages
 
 _KEY_FILE_BYTES = 4096
 

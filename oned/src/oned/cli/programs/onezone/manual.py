@@ -1,15 +1,16 @@
 """``onezone manual``: prints or lists the pages of the installed manual. It needs no zone."""
 
 import itertools
-import shutil
 import sys
 from collections.abc import Sequence
+lazy import shutil
 
 import click
 
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError
+lazy from oned.manual import outline, pages, plain_text
 
 WIDEST = 100
 """Longer lines of prose are hard to read, however wide the terminal is."""
@@ -26,9 +27,6 @@ def manual(page: tuple[str, ...]) -> None:
 
     In a page, [manual NAME] is a link: open it with 'onezone manual NAME'.
     """
-    # Imported late: every other command would start slower.
-    from oned.manual import pages  # noqa: PLC0415
-
     name, _, anchor = " ".join(page).partition("#")
     size = shutil.get_terminal_size()
     if path := pages.find(name):
@@ -47,8 +45,6 @@ def _page(path: str, anchor: str, width: int) -> str:
     A server of another release may cite a section that this manual lacks. Then the whole page is
     returned, with a warning.
     """
-    from oned.manual import outline, plain_text  # noqa: PLC0415
-
     blocks = outline.parse(path)
     section = outline.section(blocks, anchor.lower()) if anchor else blocks
     if not section:
@@ -62,8 +58,6 @@ def _listing(words: Sequence[str]) -> str:
     Raises:
         CommandError: nothing matches.
     """
-    from oned.manual import pages  # noqa: PLC0415
-
     hits = pages.search(words)
     if not pages.paths():
         raise CommandError("The manual's pages are missing from this installation.")

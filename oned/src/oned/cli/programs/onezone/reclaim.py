@@ -6,21 +6,18 @@ After a restore, the zone compares its database with its hosts and datastores, t
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceCommand
 from oned.cli.confirmation import agrees, confirm_option
-from oned.cli.polling import attempts
 from oned.cli.terminal import echo
-from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from oned.cli.polling import attempts
+lazy from oned.cli.toolkit import outages
 
 _ID_MAX = 2**31 - 1
 

@@ -4,25 +4,22 @@ The master either takes the newer accounts from another zone, or rolls all zones
 """
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 import click
+lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceCommand
 from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import text
-from oned.cli.polling import attempts
 from oned.cli.terminal import echo
-from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.tables import Table
 from oned.manual import cite
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
+lazy from oned.cli.polling import attempts
+lazy from oned.cli.toolkit import outages
 
 POLL_SECONDS = 0.1
 

@@ -5,17 +5,17 @@ Replaced files are backed up. With ``dry_run``, functions only print what differ
 
 import io
 import os
-import shlex
-import shutil
 import stat
-import subprocess
-import tarfile
-import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path, PurePosixPath
+lazy import shlex
+lazy import shutil
+lazy import subprocess
+lazy import tarfile
+lazy import tempfile
 
 import click
 
@@ -41,6 +41,11 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
 from oned.model.calls.failures import FailureKind
+lazy from oned.cli.settings import adopt_server_variables, default_path, key_directory, settings
+lazy from oned.cli.toolkit import own_zone
+lazy from oned.config import Config, load_environment, parse_config
+lazy from oned.net.pki import ssh
+lazy from oned.server.enrolment import hook_scripts
 
 USERS = ("root", "oneadmin")
 """The users who can read the other server's files, in the order in which they are tried."""
@@ -89,9 +94,6 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
     Hook scripts in /var/lib/one/remotes/hooks are copied with their modes and folders. Replaced
     ones are kept as NAME.backup-TIME.
     """
-    from oned.cli.settings import adopt_server_variables, default_path  # noqa: PLC0415 (slow)
-    from oned.config import parse_config  # noqa: PLC0415
-
     adopt_server_variables(default_path())
     directory = default_path().parent
     if not os.access(directory, os.W_OK):
@@ -134,9 +136,6 @@ def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
 
     These are the files with which oned logs in to hosts. ``dry_run`` only prints which differ.
     """
-    from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
-    from oned.net.pki import ssh  # noqa: PLC0415
-
     directory = load_environment(Config()).ssh_directory
     command = FETCH_SSH.format(directory=shlex.quote(str(directory)), names=" ".join(ssh.FILES))
     files = {name: file.content for name, file in _fetch(server, str(directory), command).items()}
@@ -153,8 +152,6 @@ def _sync_service_keys(server: str, *, dry_run: bool) -> list[Change]:
 
     A change of only a file's mode or owner is returned only with ``dry_run``.
     """
-    from oned.cli.settings import key_directory  # noqa: PLC0415 (as above)
-
     directory = key_directory()
     command = FETCH_SSH.format(directory=shlex.quote(str(directory)), names=" ".join(SERVICE_KEYS))
     files = _fetch(server, str(directory), command)
@@ -168,9 +165,6 @@ def _sync_scripts(server: str, *, keep_ha: bool, dry_run: bool) -> int:
     If they cannot be fetched, print a warning and return 1. ``keep_ha`` keeps the local scripts of
     the leader and follower hooks.
     """
-    from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
-    from oned.server.enrolment import hook_scripts  # noqa: PLC0415
-
     var = load_environment(Config()).var
     folder = hook_scripts.folder(var)
     command = FETCH_SCRIPTS.format(directory=shlex.quote(str(folder)))
@@ -199,8 +193,6 @@ def _raft_scripts(folder: Path) -> list[str]:
 
     The list is empty if oned.conf cannot be loaded.
     """
-    from oned.cli.settings import default_path, settings  # noqa: PLC0415 (as above)
-
     with suppress(OnedError):  # A broken oned.conf is about to be replaced.
         config, _ = settings(default_path())
         hooks = filter(None, (config.leader_hook, config.follower_hook))
@@ -412,9 +404,6 @@ def _renew_database(session: Session) -> None:
     Raises:
         CommandError: this server cannot receive it.
     """
-    from oned.cli.settings import default_path, settings  # noqa: PLC0415
-    from oned.cli.toolkit import own_zone  # noqa: PLC0415 (as above)
-
     session = own_zone.session_for(session, default_path())
     config, environment = settings(default_path())
     if config.federation.solo:

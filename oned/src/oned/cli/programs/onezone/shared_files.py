@@ -3,15 +3,15 @@
 There is no I/O here: ``serversync`` fetches, writes and restarts.
 """
 
-import difflib
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import PurePosixPath
+lazy import difflib
 
 from oned.base import textfiles
 from oned.base.errors import ConfigError
-from oned.template import with_attributes
+lazy from oned.template import with_attributes
 
 ONED_CONF = "oned.conf"
 

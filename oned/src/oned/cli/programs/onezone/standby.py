@@ -3,13 +3,13 @@
 import click
 
 from oned.cli.command import ResourceCommand
-from oned.cli.polling import attempts
 from oned.cli.terminal import echo
-from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zone_argument import zone_argument
+lazy from oned.cli.polling import attempts
+lazy from oned.cli.toolkit import outages
 
 FLUSH_SECONDS = 120
 

@@ -3,16 +3,14 @@
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field
-from typing import TYPE_CHECKING
+
+lazy from lxml.etree import _Element
 
 from oned.base.advice import Installation
 from oned.cli.client import Client, ClientError
 from oned.cli.toolkit.session import Session
 from oned.fitness.overview import Overview, Server, Shown, State
 from oned.fitness.problems import Concern
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
 
 STATUS_TIMEOUT_SECONDS = 5.0
 STATUS_CALLS_AT_ONCE = 16

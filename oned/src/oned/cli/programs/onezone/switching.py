@@ -2,8 +2,8 @@
 
 import os
 import re
-import shlex
 from contextlib import suppress
+lazy import shlex
 
 import click
 

@@ -1,10 +1,8 @@
 """Warnings for an administrator who adds a server to a zone. No I/O."""
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from lxml import etree
+lazy from lxml import etree
 
 
 def after_adding(servers: Sequence[etree._Element], name: str) -> Iterator[str]:

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -21,10 +21,10 @@ from oned.cli.server.mysql import refuse_dump
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
 from oned.config import Config, Environment
-
-if TYPE_CHECKING:
-    from oned.storage.sealed import backups
-    from oned.storage.sealed.keys import Keyring
+lazy from oned.storage import locations
+lazy from oned.storage.scratch import scratch_directory
+lazy from oned.storage.sealed import backups
+lazy from oned.storage.sealed.keys import Keyring
 
 
 @click.group(cls=ResourceGroup, name="onedb")
@@ -72,8 +72,6 @@ def settings_if_any(config_path: Path) -> tuple[Config, Environment | None]:
 
 def scratch_beside(database: Path) -> AbstractContextManager[str]:
     """Return a temporary directory on the database's file system, which has room for a backup."""
-    from oned.storage.scratch import scratch_directory  # noqa: PLC0415 (--help needs no storage)
-
     return scratch_directory(next(filter(os.path.isdir, database.absolute().parents)))
 
 
@@ -107,8 +105,6 @@ def scratch_in(parent: Path) -> Iterator[str]:
 
     An error about a full disk gets a hint at that option.
     """
-    from oned.storage.scratch import scratch_directory  # noqa: PLC0415 (--help needs no storage)
-
     try:
         with scratch_directory(parent) as directory:
             yield directory
@@ -125,8 +121,6 @@ def fetch_backup(location: str, directory: str) -> Path:
 
     It keeps its file name, which error messages show. An SQL dump or a database file is refused.
     """
-    from oned.storage import locations  # noqa: PLC0415 (--help needs no storage)
-
     path = Path(directory) / (Path(location).name or f"zone{locations.SUFFIX}")
     locations.place(location).fetch(path)
     refuse_dump(location, path)
@@ -149,8 +143,6 @@ def open_backup(
     Return the path of the plain backup, and a sealed backup's manifest (the zone's keys and
     settings) or None. The manifest's warnings are printed.
     """
-    from oned.storage.sealed import backups  # noqa: PLC0415 (--help needs no storage)
-
     path = fetch_backup(location, directory)
     manifest = backups.opened(path, keyring)
     for warning in manifest.warnings() if manifest else ():

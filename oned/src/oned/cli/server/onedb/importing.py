@@ -1,13 +1,11 @@
 """``onedb import``: creates a zone from a database of OpenNebula."""
 
-# ruff: noqa: PLC0415  # every onedb command imports this module, and few need the conversion
-
 import os
 import time
 from dataclasses import dataclass
 from pathlib import Path
 from secrets import token_hex
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -24,9 +22,10 @@ from oned.config import Config, load_config
 from oned.importing.findings import Report, Severity, Status, failure_json
 from oned.storage import locations
 from oned.storage.scratch import scratch_directory
-
-if TYPE_CHECKING:
-    from oned.importing.conversion import Result
+lazy from oned.importing import conversion, key_check
+lazy from oned.importing.conversion import Result
+lazy from oned.server import forced_bootstrap
+lazy from oned.storage import backup
 
 FAILED = 1
 PROGRESS_SECONDS = 2.0
@@ -108,8 +107,6 @@ def _run(options: _Options) -> Report:
     The zone becomes this server's database, or with ``--to`` a backup. Nothing is written in a dry
     run, if the import is refused, or if the report's digest differs from ``--approve``.
     """
-    from oned.importing import conversion, key_check
-
     key = key_check.read_key(options.one_key) if options.one_key else ""
     request = conversion.Request(
         *(options.source or "", key, os.environ.get("MYSQL_PWD")),
@@ -171,9 +168,6 @@ def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
     database, and ``key`` is installed as one_key. With ``--force``, an existing database or a
     different one_key is renamed first. A random one_key is created if there is none.
     """
-    from oned.server import forced_bootstrap
-    from oned.storage import backup
-
     echo("Writing the zone", err=True)
     result.database.write_backup(path)
     if options.destination:

@@ -10,6 +10,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from shlex import quote
 from typing import Any, NamedTuple
 
+lazy import yaml
+
 from oned.base.errors import TemplateError
 from oned.config.restricted import IO_LIMITS
 from oned.model.common import checks
@@ -229,8 +231,6 @@ def _variables(text: str, cloud: Cloud) -> Iterator[Concern]:
 
 def _parse_yaml(text: str) -> Any:
     """Parse a YAML document, or raise ``ValueError``."""
-    import yaml  # noqa: PLC0415 (only the activation of an imported zone needs it)
-
     try:
         return yaml.safe_load(text)
     except yaml.YAMLError as error:
