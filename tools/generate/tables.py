@@ -17,12 +17,10 @@ PATH = commands.ROOT / "oned" / "src" / "oned" / "storage" / "tables.json"
 
 
 def files() -> Iterator[tuple[Path, str]]:
-    kinds = [model.KIND for model in MODELS]
-    levels = {kind.table: int(kind.level) for kind in kinds if kind.level > FIRST}
     replicated, tables = schema.REPLICATED, schema.metadata.sorted_tables
     sections: dict[str, Mapping[str, object]] = {
         "columns": {table.name: [column.name for column in table.columns] for table in replicated},
-        "levels": levels | schema.LEVELS,
+        "levels": {it.name: level for it in replicated if (level := schema.LEVELS.get(it.name, FIRST)) > FIRST},
         "key_widths": {
             it.name: len(it.primary_key) for it in replicated if len(it.primary_key) > 1
         },

@@ -163,6 +163,9 @@ class Database:
     def level_change(self):
         return None
 
+    def conversion_obstacle(self):
+        return ""
+
     def lagging(self, level):
         return ()
 

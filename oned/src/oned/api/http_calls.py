@@ -54,7 +54,7 @@ STALL_SECONDS = 15.0
 NOT_RUN = {NOT_RUN_HEADER: "1", **failure_headers(FailureKind.REFUSED)}
 """The headers of a response to a request that had no effect."""
 
-_TRY_AGAIN = NOT_RUN | failure_headers(FailureKind.TRANSIENT)
+TRY_AGAIN = NOT_RUN | failure_headers(FailureKind.TRANSIENT)
 
 _CONTENT_TYPE = "text/xml"
 _log = structlog.get_logger()
@@ -190,7 +190,7 @@ class HttpCalls:
         except TimeoutError:
             self._rejected("request_too_slow")
             return web.Response(
-                status=408, text="The request did not arrive in time\n", headers=_TRY_AGAIN
+                status=408, text="The request did not arrive in time\n", headers=TRY_AGAIN
             )
 
     async def _call(self, request: web.BaseRequest, body: bytes, work: Work) -> web.StreamResponse:

@@ -22,11 +22,12 @@ from oned.api.channels.onegate import routes
 from oned.api.channels.onegate.server import OneGate
 from oned.api.dispatcher import Dispatcher
 from oned.api.forwarding import Forwarder
-from oned.api.http_calls import NOT_RUN, HttpCalls
+from oned.api.http_calls import NOT_RUN, TRY_AGAIN, HttpCalls
 from oned.api.metrics import Metrics
 from oned.api.services import Services
 from oned.api.simple_http import SimpleConnection
 from oned.base.clock_and_rng import SYSTEM, Sources
+from oned.base.errors import StorageError
 from oned.config import Config
 from oned.model.calls.registry import Registry
 from oned.net.http import HstsRequest, continuing
@@ -83,6 +84,7 @@ class ApiServer:
 
     Attributes:
         on_cleartext: called with the sender of each plain HTTP request from another machine.
+        open_when_closed: the paths that are served even before the zone is converted.
     """
 
     def __init__(
@@ -133,6 +135,7 @@ class ApiServer:
         self.internals = Internals(
             services, registry, self._dispatcher, self._forwarder, self._tunnels, uploading
         )
+        self.open_when_closed = {authorities.PATH}
         self._rejected = services.metrics.reject
         self._calls = HttpCalls(services, self._dispatcher)
         self._simple: set[SimpleConnection] = set()
@@ -260,6 +263,12 @@ class ApiServer:
         assert self._listener is not None
         return self._listener.port
 
+    def _why_closed(self) -> str:
+        """Say why the zone is closed; "" if it is open, or if a route must report its database."""
+        with suppress(StorageError):  # the store has reported it
+            return self.changes.services.why_closed()
+        return ""
+
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         """Answer a call, or pass another request on by the first segment of its path."""
         if request.path == PATH:
@@ -267,6 +276,9 @@ class ApiServer:
         route = self._routes.get("/" + request.path[1:].partition("/")[0])
         if route is None:
             return web.Response(status=404, text=f"Calls are taken at {PATH}\n", headers=NOT_RUN)
+        if request.path not in self.open_when_closed and (reason := self._why_closed()):
+            text = f"Cannot process request, {reason}\n"
+            return web.Response(status=503, text=text, headers=TRY_AGAIN)
         self._calls.set_busy(request.protocol, is_busy=True)
         try:
             return await route(request)

@@ -392,7 +392,7 @@ class Controller:
                 elif change.key == takeover.NAME:
                     self._confirm_takeover()
         elif self._term is not None:
-            # The zone's level may have been raised, or the zone activated.
+            # The zone may have been activated.
             self._tasks.start("begin", self._begin)
 
     def ages(self) -> list[int]:
@@ -410,13 +410,13 @@ class Controller:
         await self._tasks.ended()
 
     async def _begin(self) -> None:
-        """Create and start this term's loops, if the zone is active and its level supports VMs.
+        """Create and start this term's loops, if the zone is active.
 
         An inactive zone runs only its data migrations, unless it is a standby, and its activation
         once that has begun.
         """
         reader = self._services.database.reader
-        if self._term is None or levels.of(reader) < Level.VMS:
+        if self._term is None:
             return
         if self._services.phase is not Phase.ACTIVE:
             if not self._services.is_read_only:  # a standby gets them from its primary

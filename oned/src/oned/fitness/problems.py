@@ -410,6 +410,14 @@ ZONE_DISABLED = Problem(
     "When the maintenance is over, run 'onezone enable'.",
 )
 
+CLOSED = Problem(
+    "closed",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "The server refuses calls until the data of an earlier release is converted",
+    "Upgrade all servers of the zone. The leader then converts it by itself.",
+)
+
 LEVEL_HELD = Problem(
     "level_held",
     Severity.NOTICE,

@@ -139,7 +139,7 @@ class Node:
         self.lineage = Lineage(replica, runtime.token)
         self._admission = Admission(replica, self.propose, settings.name, runtime.token)
         self._removal = Removal(replica, self.lineage, settings.name, self.observers.membership)
-        self._levels = Levels(replica, connections, settings, self._proposals, self.propose)
+        self._levels = Levels(replica, connections, settings, self._proposals, propose=self.propose, transfer=self.transfer_leadership)
         self._membership = Membership(
             replica,
             connections,
@@ -521,6 +521,10 @@ class Node:
         not connected.
         """
         return self._levels.lagging(level)
+
+    def conversion_obstacle(self) -> str:
+        """Say which servers keep a closed zone from reaching the floor's level; "" if none."""
+        return self._levels.obstacle()
 
     def level_change(self) -> asyncio.Future[None] | None:
         """Return the task that is raising the zone's level, or None. Writes must wait for it."""

@@ -23,11 +23,11 @@ class Settings:
     solo: bool
     name: str
     latest_level: int = LATEST
-    """The highest level that this server supports. Only simulated servers use a lower one."""
+    """The highest level that this server supports. Only simulated servers choose it."""
     digest_pass_seconds: float = 60.0
     """The minimum duration of a pass of the corruption check; 0 disables it."""
     config: Config = field(default_factory=Config)
-    """For the objects that a zone gets with a new level."""
+    """For the objects that a zone gets with its conversion."""
     relocated: Callable[[Configuration], Configuration] = lambda registered: registered
     """Gives members the addresses from ``oned move`` that the log does not have yet.
 

@@ -244,6 +244,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
             "floating_addresses": floating.report(),
             "archive": archiver.report(),
             "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
+            "closed": api.changes.services.why_closed() if node.database == "ok" else "",
             "federation": federation.report(),
             "standby": follower.report(),
         }
@@ -267,6 +268,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
     credential_key.connect(store, api.changes.services, installed)
     admin_reset.serve(api, environment)
     api.add_route(original_probe.PATH, partial(original_probe.answer, node, archive=config.archive))
+    api.open_when_closed.add(original_probe.PATH)  # or a copy would take this zone for gone
     follow_activation()
     cloud = cloud_assembly.build(node, api, config, environment, metrics)
     follower = standby.Follower(node, api.changes, archiver)
@@ -352,12 +354,16 @@ def _build_problem_displays(
         """Return True if the database contains a zone, and shows its current state."""
         return node.has_current_tables() and node.core.initialised
 
+    def has_objects() -> bool:
+        """Return True if the database is readable, and its objects have the present formats."""
+        return is_readable() and not shared.is_closed
+
     shared = api.changes.services
     index = ProblemIndex(api.changes, feed)
     node.fitness.add(
-        Conditions(shared, report, is_readable, node.conflicts), Objects(index, is_readable)
+        Conditions(shared, report, is_readable, node.conflicts), Objects(index, has_objects)
     )
-    blocked_vms = survival.Survival(SurvivalWatch(api.changes, feed), is_readable)
+    blocked_vms = survival.Survival(SurvivalWatch(api.changes, feed), has_objects)
     survival.add_metrics(registry, blocked_vms.count)
     node.fitness.add(Ldap(shared), OpenId(shared), blocked_vms)
     return Console(api, feed, report, index)
@@ -375,7 +381,8 @@ def _build_cloud_scrapes(api: ApiServer, node: Node, feed: Feed, config: Config)
 
         A deposed leader, a standby or an inactive copy would duplicate another server's series.
         """
-        return node.leads() and _is_confirmed(node) and shared.phase is Phase.ACTIVE
+        is_active = node.leads() and shared.phase is Phase.ACTIVE and not shared.is_closed
+        return is_active and _is_confirmed(node)
 
     def installed() -> None:
         """Have the metrics collector parse and cache all VMs, in the background.

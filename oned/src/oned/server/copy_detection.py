@@ -18,6 +18,7 @@ import structlog
 from oned.base.clock_and_rng import SYSTEM
 from oned.base.errors import StorageError
 from oned.config import Config
+from oned.conversion import gate
 from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.audit import histories as audit
@@ -80,7 +81,8 @@ def _mark(store: Store, config: Config, *, solo: bool, is_whole: bool) -> None:
     # A member keeps its history: a new one would stop the servers that have joined its zone since.
     history = [zone_history.rebuilt(store, now, SYSTEM.token)] if solo else []
     outcome = restoring.Outcome()
-    if is_whole and (move := restoring.note_move(store, config, outcome)) is not None:
+    may_have_moved = is_whole and not gate.is_closed(store)
+    if may_have_moved and (move := restoring.note_move(store, config, outcome)) is not None:
         stamp = baseline.stamp_of(store, store.state.applied)
         statements = (*copies.marked(store, moved_from=stamp), *move.statements)
     else:

@@ -17,6 +17,8 @@ from oned.agent.protocol import Query, Result
 from oned.base.clock_and_rng import SYSTEM
 from oned.base.errors import ConfigError, StorageError
 from oned.config import Config, Environment
+from oned.conversion import gate
+lazy from oned.conversion import restores
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER
 from oned.model.access.rules import Rules
@@ -182,7 +184,7 @@ def restore(
             later = _later_membership(former, future)
             hold = _waits_for_rollback(federated.why_no_rollback(own, later), rollback, outcome)
             outcome.federation = federated.notes(own, later, is_held=hold)
-            outcome.findings = precautions.take(Draft(call), future, hold=hold)
+            outcome.findings = precautions.take(_draft(call), future, hold=hold)
             record = audit.begin_in(call, "point in time" if source.archive else "backup")
             rebuild(store, Change((*call.changes, *record)))
 
@@ -268,10 +270,8 @@ def _standby_change(source: Source, restored: Store, outcome: Outcome) -> Change
     primary was imported from OpenNebula and is not activated yet.
     """
     assert source.route is not None, "only an archive can be followed"
-    if levels.of(restored) < Level.SAFEGUARDS:
-        raise StorageError(
-            f"a standby needs a primary of zone level {Level.SAFEGUARDS.value}: see 'onezone level'"
-        )
+    if gate.is_closed(restored):
+        restores.check_primary(restored)
     if activation.is_inactive_import(restored):
         raise StorageError("the primary was imported and is not active: activate it first")
     index, term = restored.last()
@@ -311,7 +311,7 @@ def take_precautions(
     call = _call(store, config)
     search.read_databases(store.path)
     search.read_configured_archive(config, store.path.parent, keyring)
-    outcome.findings = precautions.take(Draft(call), search.future)
+    outcome.findings = precautions.take(_draft(call), search.future)
     return Change(call.changes)
 
 
@@ -331,6 +331,14 @@ def note_move(store: Store, config: Config, outcome: Outcome) -> Change | None:
     call = _call(store, config)
     precautions.note_move(Draft(call))
     return Change(call.changes)
+
+
+def _draft(call: Call) -> Draft:
+    """Return a draft for the precautions, with the rows that they need of an unconverted zone."""
+    draft = Draft(call)
+    if gate.is_closed(call.reader):
+        restores.prepare(draft)
+    return draft
 
 
 class _Facts:

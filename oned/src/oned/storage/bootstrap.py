@@ -30,22 +30,13 @@ from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, MODELS, TABLES
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
 from oned.resources.federation import rebuilds
+from oned.resources.zone import defaults
+from oned.resources.zone.defaults import ONEADMIN_GROUP_NAME
 from oned.template import Template, Vector
 
-ONEADMIN_GROUP_NAME = "oneadmin"
 SERVERADMIN = 1
 SERVERADMIN_DRIVER = "server_cipher"
 ZONE_NAME = "OpenNebula"
-
-
-class _Content(NamedTuple):
-    """A zone's existing content when it reaches a level. ``groups`` excludes oneadmin's."""
-
-    oneadmin: str
-    groups: list[int]
-    rules: Rules
-    last_rule: int
-    default_cluster: Cluster | None
 
 
 def bootstrap_change(
@@ -67,7 +58,7 @@ def bootstrap_change(
         zone_endpoint: where clients reach the zone.
         server: the seed, if it is a member from the start. Its ID is marked as allocated.
         now: seconds since the epoch.
-        level: the zone's level. Only simulated servers use a lower one.
+        level: the zone's level, at least the floor. Only simulated servers choose it.
         config: oned.conf.
         token: generates secrets; see ``Sources``.
     """
@@ -103,7 +94,6 @@ def bootstrap_change(
         counters.ZONE_SERVER: server.server_id if server else -1,
     }
     first_rules = Rules(FIRST_RULES, zone_id=LOCAL_ZONE)
-    content = _Content(name, [USERS_GROUP], first_rules, last_ids[rules.TABLE], None)
     return Change(
         (
             *[rules.insert(rule) for rule in FIRST_RULES],
@@ -111,7 +101,10 @@ def bootstrap_change(
             *[user.insert() for user in users],
             _zone(zone_endpoint, server).insert(),
             *[counters.start(table, oid) for table, oid in last_ids.items()],
-            *_added_by_levels(0, level, config, content),
+            *_added_by_levels(0, level),
+            *defaults.of_datastores(config, name, Cluster.first()[0]),
+            *defaults.of_groups(config, [USERS_GROUP], first_rules, last_ids[rules.TABLE]),
+            *grants.first_rows(config, [USERS_GROUP], lambda _rule: True),
             zone_history.begun(now, token),
             *recognition.renewed((), token(recognition.KEY_BYTES)),
             services.kept(serveradmin_password),
@@ -119,21 +112,11 @@ def bootstrap_change(
     )
 
 
-def raised(reader: Reader, level: int, config: Config) -> Change:
-    """Return the change that raises the zone to ``level``, and starts its data migrations.
+def raised(reader: Reader, level: int) -> Change:
+    """Return the change that raises an open zone to ``level``, and starts its data migrations.
 
     No other change may happen until it is applied.
     """
-    oneadmin = User.load(reader, ONEADMIN)
-    assert oneadmin is not None
-    groups = reader.rows("SELECT oid FROM group_pool WHERE oid != ? ORDER BY oid", (ONEADMIN,))
-    content = _Content(
-        oneadmin.name,
-        [int(oid or 0) for (oid,) in groups],
-        Rules.read(reader, zone_id=membership.zone_id(reader)),
-        counters.last_oid(reader, rules.TABLE),
-        Cluster.load(reader, DEFAULT),
-    )
     before = levels.of(reader)
     due = [
         migration.start(reader)
@@ -141,57 +124,17 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
         if migration.is_automatic and before < migration.level <= level
     ]
     started = [PROGRESS.insert(progress) for progress in due if progress]
-    return Change((*_added_by_levels(before, level, config, content), *started))
+    return Change((*_added_by_levels(before, level), *started))
 
 
-def _added_by_levels(
-    after: int, level: int, config: Config, content: _Content
-) -> tuple[Statement, ...]:
+def _added_by_levels(after: int, level: int) -> tuple[Statement, ...]:
     """Return the statements that take a zone from the level ``after`` to ``level``.
 
     They create the new levels' ID counters and default objects, and record the level.
     """
     models = [model for model in MODELS if after < model.KIND.level <= level]
-    counted = [table for table in TABLES if table.has_counter and after < table.level <= level]
-    return (
-        *[counters.start(table.name, 0) for table in counted],
-        *[counters.start(model.KIND.table, model.KIND.last_id) for model in models],
-        *[initial.insert() for model in models for initial in model.first()],
-        *(_for_vms(config, content) if after < Level.VMS <= level else ()),
-        *(_default_vdc(after, config, content) if after < Level.OPERATIONS <= level else ()),
-        *levels.reached(level),
-    )
-
-
-def _default_vdc(after: int, config: Config, content: _Content) -> Iterator[Statement]:
-    """Return the statements that create the default VDC.
-
-    ``after`` is the zone's level before the upgrade.
-    """
-    gets_rules = after < Level.VMS
-    return grants.first_rows(
-        config, content.groups, lambda rule: gets_rules or content.rules.equal_to(rule)
-    )
-
-
-def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
-    """Yield the statements that prepare a zone for running VMs.
-
-    They create the ID counter of orders for hosts, the first datastores and the groups' missing ACL
-    rules. The datastores are added to the default cluster, which modifies that object in
-    ``content``.
-    """
-    yield counters.start(orders.TABLE, 0)
-    cluster = content.default_cluster or Cluster.first()[0]
-    for datastore in first_datastores(config, content.oneadmin, ONEADMIN_GROUP_NAME):
-        cluster.datastores.inline.add(datastore.oid)
-        yield datastore.insert()
-    yield cluster.update()
-    wanted = [rule for gid in content.groups for rule in grants.group_rules(config, gid)]
-    missing = [rule for rule in wanted if content.rules.equal_to(rule) is None]
-    for oid, rule in enumerate(missing, content.last_rule + 1):
-        yield rules.insert(rule.with_id(oid))
-    yield counters.raise_to(rules.TABLE, content.last_rule + len(missing))
+    tables = [table for table in TABLES if after < table.level <= level]
+    return (*defaults.of_tables(models, tables), *levels.reached(level))
 
 
 def forced_bootstrap_change(

@@ -1,7 +1,8 @@
 """Lists the tables that exist at a zone's level. See ``oned.model.tables.levels``.
 
 The database has all tables, and those above the level are empty. Snapshots and digests omit them,
-so that servers which support only that level understand them.
+so that servers which support only that level understand them. Only the restore or promotion of a
+closed zone writes to such a table, which is then no longer omitted.
 """
 
 from collections.abc import Sequence
@@ -31,6 +32,11 @@ def level(connection: Source) -> int:
 
 
 def replicated(connection: Source) -> list[str]:
-    """Return the names of the replicated tables that exist at the database's zone level."""
+    """Return the names of the replicated tables that the zone's level has, or that have rows."""
     reached = level(connection)
-    return [name for name in tables.REPLICATED if tables.LEVELS.get(name, FIRST) <= reached]
+    return [
+        name
+        for name in tables.REPLICATED
+        if tables.LEVELS.get(name, FIRST) <= reached
+        or connection.execute(f"SELECT 1 FROM {name} LIMIT 1").fetchone()  # noqa: S608
+    ]

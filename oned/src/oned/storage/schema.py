@@ -19,6 +19,7 @@ from sqlalchemy import (
     text,
 )
 
+from oned.conversion.history import NARROW_TABLES, TABLE_LEVELS
 from oned.model.pools.objects import Kind
 from oned.model.tables import attributes
 from oned.model.tables.levels import FIRST, Level
@@ -74,8 +75,8 @@ def _declared(table: Declaration[Any]) -> Table:
     """Build the SQLAlchemy table for a table declaration, and register it in ``metadata``."""
     indexed = set(table.key).union(*table.indexes)
     types = get_type_hints(table.row)
-    # MySQL's INTEGER holds no time after 2038. Tables of earlier levels already exist with it.
-    is_wide = table.level >= Level.OPERATIONS
+    # MySQL's INTEGER holds no time after 2038. The oldest tables already exist with it.
+    is_wide = table.name not in NARROW_TABLES
     number = BigInteger().with_variant(Integer, "sqlite") if is_wide else Integer()
     columns: list[Column[Any]] = [
         Column(
@@ -95,9 +96,17 @@ def _declared(table: Declaration[Any]) -> Table:
     )
 
 
-declared = {table.name: _declared(table) for table in TABLES}
+_LAYOUTS = (*(model.KIND.rows for model in MODELS), *TABLES)
 
-pools = tuple(_pool(model.KIND) for model in MODELS)
+LEVELS = {table.name: TABLE_LEVELS.get(table.name, int(table.level)) for table in _LAYOUTS}
+"""The zone level that adds each table."""
+
+_KINDS = sorted((model.KIND for model in MODELS), key=lambda kind: (LEVELS[kind.table], kind.type))
+_TABLES = sorted(TABLES, key=lambda table: (LEVELS[table.name], table.name))
+
+declared = {table.name: _declared(table) for table in _TABLES}
+
+pools = tuple(map(_pool, _KINDS))
 
 pool_control = Table(
     "pool_control",
@@ -125,9 +134,6 @@ REPLICATED = (
     db_versioning,
     system_attributes,
 )
-
-LEVELS = {table.name: int(table.level) for table in TABLES if table.level > FIRST}
-"""The level that adds each table, except for pools and the tables of the first level."""
 
 logdb = Table(
     "logdb",

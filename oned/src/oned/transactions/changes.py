@@ -20,6 +20,7 @@ from msgspec import Struct
 
 from oned.agent.protocol import Query, Result
 from oned.base.errors import Busy, NotLeader, ProposalError, TemplateError, without_frames
+from oned.conversion import gate
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import protection, users
@@ -543,7 +544,9 @@ def _add_record(call: Call, event: CallEvent | None) -> int:
 
 
 def check_zone(services: TransactionServices, method: Method, zone: ZoneState) -> None:
-    """Raise ``Failure`` if the zone is disabled or read-only, and that forbids ``method``."""
+    """Raise ``Failure`` if the zone is closed, disabled or read-only, and that forbids a method."""
+    if zone.is_closed and not (zone.is_read_only or method.name in gate.DECISIONS):
+        services.check_open()
     if zone.is_disabled and not method.when_disabled:
         raise zone_disabled()
     if zone.is_read_only and method.name not in standby.ALLOWED:

@@ -114,6 +114,10 @@ class ReplicatedDatabase(Protocol):
         """Return the names of the servers that keep the zone from reaching this level."""
         ...
 
+    def conversion_obstacle(self) -> str:
+        """Say which servers keep a closed zone from reaching the floor's level; "" if none."""
+        ...
+
     def level_change(self) -> asyncio.Future[None] | None:
         """Return a future for the change of the zone's level that is in progress, or None.
 

@@ -8,12 +8,14 @@ from msgspec import Struct
 
 from oned.base.clock_and_rng import Sources
 from oned.config import Config
+from oned.conversion import gate
 from oned.model import activation, standby, zones
 from oned.model.access import rules
 from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call, Facts
-from oned.model.calls.failures import level_too_low
+from oned.model.calls.failures import level_too_low, transient
+from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.registry import Method
 from oned.model.calls.values import Answer
 from oned.model.federation import membership
@@ -61,6 +63,7 @@ class ZoneState(Struct, frozen=True):
         phase: ACTIVE, unless the zone was imported or copied, and may not contact its hosts yet.
         is_read_only: it is a standby, or has handed over to one.
         is_disabled: an administrator has told it to refuse changes.
+        is_closed: it is not converted yet: see ``oned.conversion``.
     """
 
     membership: Membership
@@ -69,6 +72,7 @@ class ZoneState(Struct, frozen=True):
     phase: activation.Phase
     is_read_only: bool
     is_disabled: bool
+    is_closed: bool
 
     @classmethod
     def read(cls, reader: Reader) -> ZoneState:
@@ -81,6 +85,7 @@ class ZoneState(Struct, frozen=True):
             phase,
             is_read_only=phase is activation.Phase.INACTIVE and standby.is_read_only(reader),
             is_disabled=zones.is_disabled(reader, own.zone_id),
+            is_closed=gate.is_closed(reader),
         )
 
 
@@ -123,7 +128,9 @@ class TransactionServices:
         self.observed.key_file = self.vault.read
         self.forecasts = self.observed.forecasts = Forecasts(database.table_version, sources.now)
         self.sources = sources
-        self.zone = Followed(database, attributes.TABLE, ZoneState.read, zones.KIND.table)
+        self.zone = Followed(database, attributes.TABLE, ZoneState.read, zones.KIND.table, PROGRESS.name)
+        self.conversion_error = ""
+        """Why the last batch of the conversion failed on this server."""
         self._rules = Followed(database, rules.TABLE, self._read_rules)
         self._rules_of = zones.LOCAL_ZONE
         self.audit = Audit(database, sources, is_enabled=config.audit.enabled)
@@ -177,13 +184,34 @@ class TransactionServices:
         """
         return self.zone.value.is_read_only
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether the zone is not converted yet, and so refuses calls: see ``oned.conversion``."""
+        return self.zone.value.is_closed
+
+    def why_closed(self) -> str:
+        """Say how far the zone's conversion is, and what holds it up; "" if the zone is open."""
+        if not self.is_closed:
+            return ""
+        database = self.database
+        obstacle = "" if self.is_read_only else database.conversion_obstacle()
+        if self.conversion_error and database.leads():
+            obstacle = f"The last attempt failed: {self.conversion_error}"
+        return gate.reason(database.reader, obstacle)
+
+    def check_open(self, method: str = "") -> None:
+        """Raise a transient ``Failure`` if the zone is closed to a client's call of ``method``."""
+        zone = self.zone.value
+        if zone.is_closed and not gate.admits(method, is_read_only=zone.is_read_only):
+            raise transient(f"Cannot process request, {self.why_closed()}")
+
     def check_level(self, method: Method) -> None:
         """Refuse ``method`` if it needs a higher zone level (feature version) than the zone has.
 
         Raises:
             Failure: its text names the servers to upgrade, or says that the level is held.
         """
-        if method.level > levels.FIRST and method.level > self.level:
+        if method.level > levels.FLOOR and method.level > self.level:
             raise level_too_low(method.name, self.database.lagging(method.level))
 
     def now(self) -> int:

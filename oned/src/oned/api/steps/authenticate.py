@@ -66,6 +66,7 @@ class Authentication:
         method = request.method
         tables = Tables.LEADING
         try:
+            services.check_open(method.name)
             version = database.table_version(*LOGIN_TABLES)
             known = self._charge_known_user(request, version)
             if not database.leads(is_confirmed=method.linearizable):
@@ -92,6 +93,7 @@ class Authentication:
         """
         tables = Tables.UNASKED
         try:
+            self._services.check_open(request.method.name)
             self._charge_known_user(request, self._database.table_version(*LOGIN_TABLES))
             tables = await self._catch_up_for_new_session(request)
             request.envelope.work.payer = Payer.of(await self._check_new_session(request))

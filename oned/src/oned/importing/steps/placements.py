@@ -17,7 +17,7 @@ from oned.resources.hosts.model import DRIVERS, Host
 from oned.resources.vms.attributes.dedicated import PCI_IDS
 from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.capacity.dedicated import pci
-from oned.resources.vms.lifecycle import compat
+from oned.resources.vms.lifecycle import derived
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
@@ -58,7 +58,7 @@ def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
     ):
         if driver not in known and not vm.read_only:
             space.unsupported(vm, f"It was deployed with {name} {driver}", "Deploy it anew.")
-    placement = compat.placement(vm)._replace(booking=_booking(vm))
+    placement = derived.placement(vm)._replace(booking=_booking(vm))
     if not vm.lifecycle_state.is_on_host:
         nothing = dict.fromkeys(("cpu", "memory_kb", "disk_mb", "port"), 0)
         draft.put(PLACEMENTS, placement._replace(host_id=_NO_HOST, hostname="", **nothing))  # type: ignore[arg-type]

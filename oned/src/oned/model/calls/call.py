@@ -312,6 +312,8 @@ class Call:
 
     def has(self, level: int) -> bool:
         """Whether the zone has reached a level, so that its formats may be written."""
+        if level <= levels.FLOOR:
+            return True
         if self._level is None:
             self._level = levels.of(self.reader)
         return level <= self._level

@@ -15,7 +15,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Row, Statement, Value
-from oned.model.tables.levels import Level
+from oned.model.tables.levels import FLOOR
 from oned.model.tables.table import Layout, Table
 
 BATCH_ROWS = 64
@@ -38,7 +38,7 @@ class Progress(NamedTuple):
     total: int
 
 
-PROGRESS = Table("data_migrations", Progress, level=Level.OPERATIONS, shared=False)
+PROGRESS = Table("data_migrations", Progress, shared=False)
 
 DECLARED: dict[str, DataMigration] = {}
 """Every data migration that was imported; ``oned.resources.catalogue`` imports all."""
@@ -59,6 +59,7 @@ class DataMigration:
         table: the rows to visit. A key is a tuple only if it has several columns.
         step: converts the row with a key, and leaves a converted row alone. For a large row it
             converts a part and returns True, to be called again in the next entry.
+        level: the zone level that brings it.
         is_automatic: raising the level starts it. Otherwise a call stores its progress row.
         batch_rows: the most rows in a batch.
         must_wait: returns True if the row with a key cannot be converted yet. The migration then
@@ -66,9 +67,9 @@ class DataMigration:
     """
 
     name: str
-    level: Level
     table: Layout
     step: Callable[[Draft, Any], bool | None]
+    level: int = FLOOR
     is_automatic: bool = True
     batch_rows: int = BATCH_ROWS
     must_wait: Callable[[Call, Any], bool] = lambda _call, _key: False

@@ -45,6 +45,9 @@ LATEST = max(Level).value
 HELD = attributes.Attribute("ONED_LEVEL_HELD", "yes")
 """The row that keeps the level from being raised."""
 
+CONVERTS = f"floor-{FLOOR}"
+"""The capability of servers that are closed below the floor. Release 0.7 serves at any level."""
+
 _SUPPORTED = re.compile(r"level-(\d{1,9})")
 
 
@@ -62,9 +65,9 @@ def supports(latest: int) -> tuple[str, ...]:
     """Return the capability names by which a server announces its highest level, ``latest``, to
     peers.
 
-    That is ``("level-N",)``, or an empty tuple for the first level.
+    A server that converts zones to the floor also announces ``CONVERTS``.
     """
-    return (f"level-{latest}",) if latest > FIRST else ()
+    return (f"level-{latest}", CONVERTS)
 
 
 @lru_cache(maxsize=16)  # asked for every message

@@ -73,8 +73,8 @@ class Conditions(Probe[None]):
             yield from self._of_tables(status)
 
     def _of_tables(self, status: Mapping[str, Any]) -> Iterator[Finding]:
-        """Yield findings if the zone is disabled, held at a level or inactive, or if its ENDPOINT
-        wrongly names HTTP.
+        """Yield findings if the zone is disabled, closed, held at a level or inactive, or if its
+        ENDPOINT wrongly names HTTP.
         """
         services = self._services
         zone_id = services.zone_id
@@ -83,7 +83,9 @@ class Conditions(Probe[None]):
             remedy = f"When the maintenance is over, run 'onezone enable {zone_id}'."
             text = "The zone is disabled: it refuses changes, and runs no schedules"
             yield problems.ZONE_DISABLED.found(text, remedy=remedy)
-        if (level := levels.of(reader)) < levels.LATEST and levels.is_held(reader):
+        if reason := services.why_closed():
+            yield problems.CLOSED.found(f"refuses calls, because {reason}")
+        elif (level := levels.of(reader)) < levels.LATEST and levels.is_held(reader):
             yield _level_held(level, zone_id)
         yield from conditions.of_activation(
             services.phase, activation.advice(reader), zone_id, is_standby=services.is_read_only

@@ -5,6 +5,8 @@ earlier leaders left on witnesses: the hosts and Kubernetes' EndpointSlice. A ma
 proves a revert, and the zone then begins a new history, as after a restore.
 
 A server that has followed another leader since it started checks nothing, so no failover waits.
+
+The work also waits for the conversion of a closed zone, which runs after the check.
 """
 
 import asyncio
@@ -15,8 +17,8 @@ from typing import Protocol
 
 import structlog
 
-from oned.base.constants import LEVEL
 from oned.base.errors import StorageError, describe
+from oned.controller import converter
 from oned.controller.tasks import Tasks
 from oned.controller.witnesses import Witnesses
 from oned.leader_hooks.witness import ClusterWitness
@@ -97,7 +99,7 @@ class RevertCheck:
 
         Does nothing unless this server leads, and its background work is running.
         """
-        is_relevant = any(row.key in (reverts.NAME, LEVEL, activation.COPY) for row in changes)
+        is_relevant = any(row.key in (reverts.NAME, activation.COPY) for row in changes)
         if is_relevant and self._term is not None and self._is_working:
             self._advance(self._term)
 
@@ -123,8 +125,8 @@ class RevertCheck:
     def _advance(self, term: Term) -> None:
         """Begin a check if one is due, which blocks writes and stops the leader's work.
 
-        Otherwise unblock writes and start the work. On Kubernetes, the UID of the pod's
-        ServiceAccount is then stored if it has changed, for later checks.
+        Otherwise unblock writes, convert a closed zone, and start the work. On Kubernetes, the UID
+        of the pod's ServiceAccount is then stored if it has changed, for later checks.
         """
         zone = self._changes.services.zone.value
         may_act = zone.phase in (Phase.ACTIVE, Phase.ASKING)
@@ -138,14 +140,26 @@ class RevertCheck:
                 self._stop_work(term)
                 self._tasks.start("cold start", partial(self._check, term))
                 return
-            if (account := self._cluster.account()) not in ("", self._witnesses.start.account):
-                note = partial(self._changes.decide, reverts.note_account, account)
-                self._tasks.start("ServiceAccount", note)
         self._changes.is_held = False
+        if zone.is_closed:
+            self._stop_work(term)
+            self._tasks.start("conversion", partial(self._convert, term))
+            return
+        if is_checked and (account := self._cluster.account()) not in (
+            "",
+            self._witnesses.start.account,
+        ):
+            note = partial(self._changes.decide, reverts.note_account, account)
+            self._tasks.start("ServiceAccount", note)
         if not self._is_working:
             self._is_working = True
             for work in self._work:
                 work.leading(term)
+
+    async def _convert(self, term: Term) -> None:
+        """Convert the closed zone, and then start the leader's work."""
+        await converter.run(self._changes)
+        self._advance(term)
 
     def _has_witnesses(self) -> bool:
         """Return True if the zone has an EndpointSlice or hosts that could hold a mark."""
@@ -176,6 +190,7 @@ class RevertCheck:
         start = self._witnesses.start
         if start.evidence:
             _log.warning("the zone went back in time", evidence=start.evidence, kept=start.kept)
+            await converter.run(self._changes)  # what follows reads the present formats
             await self._changes.decide(reverts.begin_history, await self._read_future(start.kept))
             await asyncio.sleep(SPREAD_SECONDS)
         self._advance(term)

@@ -58,6 +58,8 @@ class Routes:
         try:
             if await services.freshness.catch_up() is not Tables.CURRENT:
                 return Reply(503, failures.NO_LEADER)
+            if reason := services.why_closed():
+                return Reply(503, f"Cannot process request, {reason}")
             return await self._serve(request, work, may_forward=may_forward)
         except Refusal as refusal:
             return Reply(refusal.status, str(refusal))

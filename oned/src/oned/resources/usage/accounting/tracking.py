@@ -15,16 +15,10 @@ from oned.resources.vms.model import HistoryRecord, Vm
 
 _CHOWN = 31
 _RESIZE = 35
-_RECORDS_PER_ENTRY = 16
-_UNACCOUNTED = rows.loose(
-    series.HISTORY.table,
-    "SELECT body FROM vm_history AS record WHERE oid >= ? AND oid < ?"
-    " AND NOT EXISTS (SELECT 1 FROM vm_accounting WHERE oid = record.oid) ORDER BY oid LIMIT ?",
-)
 
 
 @WRITTEN.of(Vm)
-def _track(draft: Draft, vm: Vm) -> None:
+def track(draft: Draft, vm: Vm) -> None:
     """Open, update or close the ledger row of a VM's current history record.
 
     If the VM's owner or size has changed, it gets a new history record first, unless the current
@@ -68,17 +62,3 @@ def _split(draft: Draft, vm: Vm, action: int) -> None:
     transitions.open_record(draft, vm, record)
 
 
-def _add_old_records(draft: Draft, oid: int) -> bool:
-    """Add ledger rows for a batch of VM ``oid``'s history records that predate the ledger.
-
-    They get the VM's present owner and size. Returns True if more may remain.
-    """
-    _track(draft, draft.call.view(Vm, oid))
-    keys = series.key(oid, 0), series.key(oid + 1, 0)
-    bodies = draft.call.reader.rows(*_UNACCOUNTED(*keys, _RECORDS_PER_ENTRY))
-    for (body,) in bodies:
-        ledger.close(draft, HistoryRecord.parse(str(body)))
-    return len(bodies) == _RECORDS_PER_ENTRY
-
-
-DATA_MIGRATION = DataMigration("vm-accounting", Level.OPERATIONS, Vm.KIND.rows, _add_old_records)

@@ -1,7 +1,4 @@
-"""Loads and saves a ``Run``: the rows of a VM's operation, placements and orders.
-
-The zone's level decides which stored format is written.
-"""
+"""Loads and saves a ``Run``: the rows of a VM's operation, placements and orders."""
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -11,7 +8,6 @@ from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
 from oned.model.tables.table import Table
-from oned.resources.vms.lifecycle import compat
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
 from oned.resources.vms.model import Vm
@@ -22,22 +18,20 @@ OPERATIONS = Table(
 
 
 def load(draft: Draft, vm: Vm) -> Run:
-    """Return a ``Run`` with the VM's rows, derived from the format of release 0.2 if need be."""
+    """Return a ``Run`` with the VM's rows."""
     run = Run(draft, vm)
     if vm.record is None:
         return run
     run.placements = draft.find(PLACEMENTS, vm=vm.oid)
-    if is_old := run.state.is_on_host and not run.placements:
-        run.placements = [compat.placement(vm)]
     for host_id, name in _order_names(run).items():
         if row := draft.get(orders.ROWS, name):
             run.orders[host_id] = OpenOrder.parse(row.body)._replace(host_id=host_id)
-    run.open = compat.operation(run) if is_old else draft.get(OPERATIONS, vm.oid)
+    run.open = draft.get(OPERATIONS, vm.oid)
     return run
 
 
 def editing(draft: Draft, vm: Vm) -> AbstractContextManager[Run]:
-    """Load a VM's rows, and save them in the format of the zone's level when the block ends."""
+    """Load a VM's rows, and save them when the block ends."""
     return saving(load(draft, vm))
 
 
@@ -50,19 +44,16 @@ def saving(run: Run) -> Iterator[Run]:
     placements = run.placements
     before = _named_orders(run)
     yield run
-    has_rows = draft.call.has(Level.OPERATIONS)
     after = _named_orders(run)
     for name in sorted(before.keys() - after.keys()):
         draft.delete(orders.ROWS, name)
     for name, order in after.items():
         if order != before.get(name):
-            draft.put(orders.ROWS, (order if has_rows else compat.order(run, order)).row(name))
-    if not has_rows:
-        return
+            draft.put(orders.ROWS, order.row(name))
     for placement in placements:
         if placement not in run.placements:
             draft.delete(PLACEMENTS, vm.oid, placement.epoch)
-    stored = draft.find(PLACEMENTS, vm=vm.oid) if placements else ()  # not those of level 3
+    stored = draft.find(PLACEMENTS, vm=vm.oid) if placements else ()
     for placement in run.placements:
         if placement not in stored:
             draft.put(PLACEMENTS, placement)

@@ -31,14 +31,9 @@ UUIDS = Table("vm_uuids", VmUuid, indexes=(("uuid",),), level=Level.SAFEGUARDS, 
 def claim(draft: Draft, vm: Vm, uuid: str) -> None:
     """Set a VM's OS/UUID to one that its owner chose, and add it to the index.
 
-    Raises ``Failure`` if another VM has it, or the zone has no complete index yet.
+    Raises ``Failure`` if another VM has it.
     """
     call = draft.call
-    call.require(Level.SAFEGUARDS, "OS/UUID")
-    if not DATA_MIGRATION.is_done(call):
-        raise action_error(
-            "OS/UUID works once the zone has indexed its VMs: onezone level", attribute="OS/UUID"
-        )
     for other in draft.find(UUIDS, uuid=uuid):
         if other.oid != vm.oid:
             holder = f"VM {other.oid}" if call.author.is_admin else "another VM"
@@ -61,17 +56,10 @@ def change(draft: Draft, vm: Vm, uuid: str) -> None:
     vm.deploy_id = vm.deploy_id and uuid
 
 
-def _row(_call: Call, vm: Vm) -> VmUuid | None:
+def row_of(_call: Call, vm: Vm) -> VmUuid | None:
     """Return the VM's row for the UUID index, or None if it has ended or has no UUID."""
     uuid = hardware.section(vm, "OS").get("UUID", "")
     return VmUuid(vm.oid, uuid.lower()) if uuid and vm.lifecycle_state is not State.DONE else None
 
 
-def _index(draft: Draft, oid: int) -> None:
-    """Add an existing VM to the UUID index, as one step of the data migration."""
-    if row := _row(draft.call, draft.call.load(Vm, oid)):
-        draft.put(UUIDS, row)
-
-
-derive(Vm, UUIDS, _row, unless=Vm.keeps_spec)
-DATA_MIGRATION = DataMigration("vm-uuids", Level.SAFEGUARDS, Vm.KIND.rows, _index)
+derive(Vm, UUIDS, row_of, unless=Vm.keeps_spec)

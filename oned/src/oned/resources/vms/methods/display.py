@@ -2,8 +2,7 @@
 
 A VM's body has normalized values. Clients get these back as they wrote them, in their own
 spellings. Short forms and spellings are stored in rows beside the VM, so that reading parses
-nothing. A VM without these rows, below level 4 or before the data migration, is rendered from its
-body.
+nothing.
 """
 
 from bisect import bisect_left
@@ -196,13 +195,5 @@ def _common_length(one: str, other: str) -> int:
     return max(one.rfind("<", 0, same), 0)
 
 
-def _derive_rows(draft: Draft, oid: int) -> None:
-    """Rewrite a VM so that all of its derived rows are rebuilt, as one step of a data migration."""
-    draft.edit(Vm, oid).loaded_as = None
-
-
 derive(Vm, SHORT_FORMS, _short_form)
 derive(Vm, SPELLINGS, _spelling, unless=Vm.keeps_spec)
-DATA_MIGRATION = DataMigration("vm-short-forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
-# The short forms gain aliases and PCI NICs, and volatile disks their datastore.
-DataMigration("vm-devices", Level.SAFEGUARDS, Vm.KIND.rows, _derive_rows)

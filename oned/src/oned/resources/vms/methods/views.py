@@ -170,10 +170,10 @@ def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
 
 
 def _has_short_forms(call: Call) -> bool:
-    """Return True if all VMs have stored short forms, and these include no encrypted attribute."""
+    """Return True if the stored short forms include no encrypted attribute."""
     # A value that was stored before oned.conf made it a secret is encrypted when it is shown.
     secrets = sealing.encrypted_paths(call, Vm.KIND)
-    return display.DATA_MIGRATION.is_done(call) and not display.short_has_any(secrets)
+    return not display.short_has_any(secrets)
 
 
 def _short(_call: Call, _oid: int, body: str) -> str:

@@ -22,7 +22,7 @@ from oned.resources.images import Image
 from oned.resources.networks import filtering
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.capacity import vnc_ports
-from oned.resources.vms.lifecycle import compat
+from oned.resources.vms.lifecycle import derived
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role
 from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.resources.vms.model import Vm
@@ -97,9 +97,8 @@ class Builder:
         """Build a record from a VM, its ``stored`` XML, its other rows and the objects it uses."""
         call = self._call
         reader = self._call.reader
-        has_rows = call.has(Level.OPERATIONS)
         placements = placements_of(call, vm)
-        operation = OPERATIONS.get(reader, vm.oid) if has_rows else None
+        operation = OPERATIONS.get(reader, vm.oid)
         schedules = SCHEDULES.find(reader, vm=vm.oid) if vm.sched_actions else []
         keys = {
             *_named_by(vm),
@@ -196,10 +195,10 @@ def _parse_reference(root: str, body: str) -> Reference:
 def placements_of(call: Call, vm: Vm) -> list[Placement]:
     """Return a VM's placements.
 
-    For a VM that an old release deployed, derive one from the VM itself.
+    A restore also reads databases that are not converted. There, it may have to be derived.
     """
-    stored = PLACEMENTS.find(call.reader, vm=vm.oid) if call.has(PLACEMENTS.level) else []
-    return [compat.placement(vm)] if vm.lifecycle_state.is_on_host and not stored else stored
+    stored = PLACEMENTS.find(call.reader, vm=vm.oid)
+    return [derived.placement(vm)] if vm.lifecycle_state.is_on_host and not stored else stored
 
 
 @cache

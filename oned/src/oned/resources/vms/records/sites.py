@@ -12,7 +12,6 @@ from oned.model.pools.objects import READ_ONLY
 from oned.model.pools.paths import BodyPath
 from oned.model.tables.orders import DUMMY, SSH, OpenOrder
 from oned.resources.datastores import Datastore
-from oned.resources.vms.lifecycle import compat
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
 from oned.resources.vms.lifecycle.run import RETIRE
 from oned.resources.vms.model import Vm
@@ -51,8 +50,6 @@ def of_vm(call: Call, oid: int) -> Site | None:
     """
     placements = PLACEMENTS.find(call.reader, vm=oid)
     home = next((place for place in placements if place.role == Role.HOME), None)
-    if not placements and (vm := call.peek(Vm, oid)) and vm.lifecycle_state.is_on_host:
-        home = compat.placement(vm)
     if home is None or home.vm_mad == DUMMY or _is_read_only(call, oid):
         return None
     datastore = call.peek(Datastore, home.ds_id)

@@ -45,7 +45,6 @@ def declare_migrations(tables: Iterable[Layout]) -> None:
     for name in at_rest.TABLES:
         DataMigration(
             CREDENTIAL_MIGRATIONS + name.replace("_", "-"),
-            Level.SHARED_FAULTS,
             by_name[name],
             partial(_encrypt, by_name[name]),
             is_automatic=False,

@@ -101,7 +101,6 @@ def _awaits_hashes(call: Call, sequence: int) -> bool:
 
 _IN_USERS = DataMigration(
     f"{CREDENTIAL_MIGRATIONS}passwords",
-    Level.SHARED_FAULTS,
     _USERS,
     _hash_password,
     is_automatic=False,
@@ -110,7 +109,6 @@ _IN_USERS = DataMigration(
 )
 _IN_LOG = DataMigration(
     f"{CREDENTIAL_MIGRATIONS}logged-passwords",
-    Level.SHARED_FAULTS,
     LOG,
     _clean_record,
     is_automatic=False,

@@ -54,12 +54,12 @@ def declare_migrations(pools: Collection[Layout], others: Iterable[Layout]) -> N
     The others hold copies of objects, and wait for the pools, or they would get new stale copies.
     """
     for pool in pools:
-        _Reencryption(_name(pool), LEVEL, pool, partial(_encrypt_again, pool))
+        _Reencryption(_name(pool), pool, partial(_encrypt_again, pool))
     awaits_pools = partial(_is_any_running, frozenset(map(_name, pools)))
     for table in others:
         if table.name in _WITH_COPIES:
             step = partial(_encrypt_again, table)
-            _Reencryption(_name(table), LEVEL, table, step, must_wait=awaits_pools)
+            _Reencryption(_name(table), table, step, must_wait=awaits_pools)
 
 
 def _name(table: Layout) -> str:

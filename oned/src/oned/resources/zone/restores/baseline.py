@@ -69,8 +69,7 @@ def begin(draft: Draft, point: Stamp | None, known: Mapping[str, int]) -> Baseli
     former = ROW.get(reader) or Baseline(0, point, {}, -1, -1)
     indexes = {name: max(index, former.known.get(name, 0)) for name, index in known.items()}
     last_vm = former.last_vm if comparison.sources(reader) else None
-    # The backup is not converted yet, and only its level tells whether its VMs had records.
-    has_records = levels.of(reader) >= levels.Level.SHARED_FAULTS
+    has_records = levels.of(reader) >= levels.FLOOR  # unsure of a backup that is not converted
     new = Baseline(
         former.serial + 1,
         former.floor,

@@ -1,7 +1,6 @@
-"""The data migrations that move lists out of the XML bodies of release 0.2, into table rows.
+"""The steps that move lists out of the XML bodies of level 3, into table rows.
 
-They run when the zone reaches level 4 of the stored formats. *Object references* are the IDs that
-an object lists, such as the hosts of a cluster.
+*Object references* are the IDs that an object lists, such as the hosts of a cluster.
 """
 
 from functools import partial
@@ -26,13 +25,7 @@ BATCH = 1000
 """The references, amounts or leases of one object that one log entry moves."""
 
 
-def references(model: type[PoolObject]) -> DataMigration:
-    """Declare and return the data migration that moves the references of a pool's objects."""
-    name = f"{model.KIND.root.lower()}-references"
-    return DataMigration(name, Level.OPERATIONS, model.KIND.rows, partial(_move_references, model))
-
-
-def _move_references(model: type[PoolObject], draft: Draft, oid: int) -> bool:
+def move_references(model: type[PoolObject], draft: Draft, oid: int) -> bool:
     """Move a batch of references from an object's body to rows. Return True if more remain."""
     sets = draft.edit(model, oid).reference_sets().values()
     inline = [(ids, member) for ids in sets for member in sorted(ids.inline)]
@@ -42,7 +35,7 @@ def _move_references(model: type[PoolObject], draft: Draft, oid: int) -> bool:
     return len(inline) > BATCH
 
 
-def _move_usage(holder: Holder, draft: Draft, oid: int) -> bool:
+def move_usage(holder: Holder, draft: Draft, oid: int) -> bool:
     """Move a batch of a user's or group's quota usage to rows. Return True if more remains."""
     used = usage_rows.edit(draft, holder, oid, ()).used
     inline = [metric for metric in used if metric[0] in usage_rows.METRICS]
@@ -50,7 +43,7 @@ def _move_usage(holder: Holder, draft: Draft, oid: int) -> bool:
     return len(inline) > BATCH
 
 
-def _move_leases(draft: Draft, oid: int) -> bool:
+def move_leases(draft: Draft, oid: int) -> bool:
     """Move a batch of leases from a network's body to rows. Return True if more remain."""
     network = draft.edit(Network, oid)
     inline = [
@@ -63,21 +56,3 @@ def _move_leases(draft: Draft, oid: int) -> bool:
     return len(inline) > BATCH
 
 
-def _add_placements(draft: Draft, oid: int) -> None:
-    """Add to ``draft`` the rows that say on which hosts VM ``oid`` is placed.
-
-    Loading and saving the VM's life cycle state writes them, and the row of any running operation.
-    """
-    with store.editing(draft, draft.call.load(Vm, oid)):
-        pass
-
-
-GROUP = references(Group)
-CLUSTER = references(Cluster)
-IMAGES = references(Image), references(Datastore)
-USAGE = [
-    DataMigration(name, Level.OPERATIONS, holder.table, partial(_move_usage, holder))
-    for name, holder in (("user-usage", USERS), ("group-usage", GROUPS))
-]
-LEASES = DataMigration("leases", Level.OPERATIONS, Network.KIND.rows, _move_leases)
-PLACEMENTS = DataMigration("vm-placements", Level.OPERATIONS, Vm.KIND.rows, _add_placements)

@@ -1,13 +1,14 @@
-"""Reads and writes VMs in the format of release 0.2 (zone level 3).
+"""Derives the rows that a VM of level 3 lacks: its placement, and its operation in progress.
 
-That format has no rows for a VM's placement (its reservation on a host) or its operation in
-progress. Both are derived from the VM and its one order, the pending request to its host.
+Both follow from the VM and its one order, the pending request to its host.
 """
 
 from oned.model.tables.orders import OpenOrder
+from oned.model.calls.draft import Draft
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import demand, vnc_ports
-from oned.resources.vms.lifecycle.placements import Placement, Role
+from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms.lifecycle import derived, store
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
 from oned.resources.vms.model import Vm
 
@@ -27,31 +28,19 @@ _BY_STATE = {
 }
 """Kind, step, and a state that it may have begun in."""
 
-_VERDICTS = ("RECOVER_FAILURE", "RECOVER_SUCCESS")
-_INSPECTION = "REPORT_DIFFERS"
-_PURPOSES = {"inspect": _INSPECTION, "wake": "RESUME"}
 
 
-def placement(vm: Vm) -> Placement:
-    """Derive a VM's placement from its last history record, its size and its console port."""
-    record = vm.current_history
-    return Placement(
-        *(
-            vm.oid,
-            0,
-            Role.HOME.value,
-            record.hid,
-            record.hostname,
-            record.cid,
-            record.vm_mad,
-            record.ds_id,
-            record.tm_mad,
-        ),
-        *(*demand.capacity(vm), vnc_ports.port_of(vm) or 0),
-    )
+def add_rows(draft: Draft, oid: int) -> None:
+    """Add the placement and the operation of a VM that is on a host without a placement."""
+    vm = draft.call.view(Vm, oid)
+    if vm.record is None or not vm.lifecycle_state.is_on_host or draft.find(PLACEMENTS, vm=oid):
+        return
+    draft.put(PLACEMENTS, derived.placement(vm))
+    if operation := _operation(store.load(draft, vm)):
+        draft.put(store.OPERATIONS, operation)
 
 
-def operation(run: Run) -> OpenOperation | None:
+def _operation(run: Run) -> OpenOperation | None:
     """Derive the operation in progress from the VM's state and order; None if there is none.
 
     Its ID is 0, as in its order.
@@ -65,9 +54,9 @@ def operation(run: Run) -> OpenOperation | None:
         if action in ("destroy", "save"):
             step = action
         elif action == "inspect":
-            verdict = int(purpose == _VERDICTS[True])
+            verdict = int(purpose == "RECOVER_SUCCESS")
     elif action == "inspect":
-        kind = step = "wake" if purpose == _PURPOSES["wake"] else "inspect"
+        kind = step = "wake" if purpose == "RESUME" else "inspect"
         began_in = run.state
     elif row:
         kind = "reboot"
@@ -79,13 +68,3 @@ def operation(run: Run) -> OpenOperation | None:
     return OpenOperation(run.vm.oid, 0, kind, step, began_in.name, "{}", since, 0, 0, "", verdict)
 
 
-def order(run: Run, row: OpenOrder) -> OpenOrder:
-    """Return a copy of the order ``row`` with only the fields that release 0.2 stores.
-
-    Its ``purpose`` becomes 0.2's name for the event that caused it, such as POWEROFF or
-    RECOVER_SUCCESS.
-    """
-    kind = run.current.kind
-    verdict = run.current.verdict
-    purpose = _VERDICTS[verdict] if verdict >= 0 else _PURPOSES.get(kind, kind.upper())
-    return OpenOrder(row.kind, row.oid, row.target, row.since, row.order, purpose)
