@@ -8,7 +8,6 @@ from sqlalchemy import BigInteger, Integer, MetaData, Table, Text
 from sqlalchemy.dialects import mysql, sqlite
 from sqlalchemy.schema import CreateIndex, CreateTable
 
-from oned.resources.catalogue import MODELS
 from oned.storage import schema
 from oned.storage.levels import FIRST
 from tools import commands
@@ -20,7 +19,11 @@ def files() -> Iterator[tuple[Path, str]]:
     replicated, tables = schema.REPLICATED, schema.metadata.sorted_tables
     sections: dict[str, Mapping[str, object]] = {
         "columns": {table.name: [column.name for column in table.columns] for table in replicated},
-        "levels": {it.name: level for it in replicated if (level := schema.LEVELS.get(it.name, FIRST)) > FIRST},
+        "levels": {
+            it.name: level
+            for it in replicated
+            if (level := schema.LEVELS.get(it.name, FIRST)) > FIRST
+        },
         "key_widths": {
             it.name: len(it.primary_key) for it in replicated if len(it.primary_key) > 1
         },

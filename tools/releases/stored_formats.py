@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import fields
 
 from oned.agent.actions import declared as host_actions
+from oned.conversion import gate
 from oned.model.tables.levels import FIRST, LATEST
 from oned.model.vm_states import State
 from oned.resources.catalogue import DATA_MIGRATIONS, MODELS
@@ -52,7 +53,7 @@ def _groups() -> Iterator[tuple[str, Iterable[str]]]:
         yield f"operation {name}", (f"level={kind.KIND.level}", *kind.STEPS)
         yield f"arguments of {name}", kind.__struct_fields__
     yield "orders", host_actions()
-    yield "data migrations", DATA_MIGRATIONS
+    yield "data migrations", sorted((*gate.MIGRATIONS, *DATA_MIGRATIONS))
 
 
 def recorded(level: int) -> Formats:

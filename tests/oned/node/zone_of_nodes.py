@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
 
+from lab.old_zones import at_level
 from lab.processes import free_ports
 from oned.model.tables.entry import Change, Statement
 from oned.model.tables.levels import FIRST
@@ -71,14 +72,13 @@ class Zone:
         if seed and not store.state.initialised:
             member = self.member(name, 0, voter=True, disk=store.state.disk)
             store.bootstrap(
-                bootstrap_change(
+                at_level(bootstrap_change(
                     oneadmin=("oneadmin", "secret"),
                     serveradmin_password=uuid.uuid4().hex,
                     zone_endpoint="http://localhost:2633/RPC2",
                     server=member,
                     now=int(time.time()),
-                    level=self._latest_level(name),
-                ),
+                ), self._latest_level(name)),
                 zone_uuid=self.authority.zone_uuid,
                 server_id=ServerId(0),
                 configuration=Configuration((member,)),

@@ -17,7 +17,8 @@ Begin with ``controller``, which starts the loops as ``tasks`` in each term. ``s
 - queued work: ``backups``, ``scheduled_actions``, ``guest_commands``, ``network_updater``,
   ``hook_runner``, ``records``
 - after an import or a restore: ``activator``, ``witnesses``, ``comparer``, ``backup_survey``
-- the zone: ``data_migrations``, ``retention``, ``leap_recorder``, ``markets``, ``metrics``
+- the zone: ``converter``, ``data_migrations``, ``retention``, ``leap_recorder``, ``markets``,
+  ``metrics``
 """
 
 from oned.controller.controller import FOLLOWED, Controller

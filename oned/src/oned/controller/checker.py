@@ -33,7 +33,7 @@ from oned.resources.checks.plans import Plan, Planner
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import findings
-from oned.resources.hosts.findings import FINDINGS, Findings
+from oned.resources.hosts.findings import Findings
 from oned.resources.hosts.model import ERROR, INIT, Host
 from oned.resources.networks.model import Network
 from oned.resources.reactions.fencing import jobs
@@ -105,10 +105,6 @@ class Checker:
         self._is_loaded.set()
         if self._is_automatic:
             self._tasks.start("checks", self._run)
-
-    def level_changed(self) -> None:
-        """Start the checks that waited for the zone's upgrade."""
-        self._has_changes.set()
 
     def follow_host(self, oid: int, host: Host | None) -> None:
         """Pass a changed host to the planner, and wake the automatic checks if one may be due.
@@ -233,7 +229,7 @@ class Checker:
             await self._has_changes.wait()
             await asyncio.sleep(SETTLE_SECONDS)
             self._has_changes.clear()
-            if self._planner.hosts and self._changes.services.level >= FINDINGS.level:
+            if self._planner.hosts:
                 await self._read_rows()
                 has_changed = self._planner.has_changed
                 self._planner.has_changed = False

@@ -9,7 +9,6 @@ from functools import partial
 from typing import Any, cast
 
 from oned.agent.protocol import Query, Result, Token
-from oned.base.constants import LEVEL
 from oned.base.errors import NotLeader
 from oned.controller import (
     activator,
@@ -48,9 +47,8 @@ from oned.model import comparison, takeover
 from oned.model.activation import SURVEY, Phase
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.federation import membership
-from oned.model.tables import attributes, levels, orders, rows, zone_history
+from oned.model.tables import attributes, orders, rows, zone_history
 from oned.model.tables.entry import Value
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
@@ -386,9 +384,6 @@ class Controller:
                     self._leadership.changed(change)
                 elif change.key == membership.NAME:
                     self._leadership.role_changed()
-                elif change.key == LEVEL:
-                    self._leadership.checker.level_changed()
-                    self._leadership.rosters.wake()
                 elif change.key == takeover.NAME:
                     self._confirm_takeover()
         elif self._term is not None:

@@ -30,7 +30,7 @@ from oned.fitness.hosts.reach import Objection, Reach
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model.activation import Phase
-from oned.model.tables import levels, rows
+from oned.model.tables import rows
 from oned.model.tables.orders import SSH
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import outlines
@@ -193,7 +193,7 @@ class HostProbe(Probe[HostFacts]):
         while True:
             count = 0
             versions = [database.table_version(it) for it in _TABLES]
-            if versions != seen and self._services.level >= levels.Level.VMS:
+            if versions != seen:
                 count = await self._read_hosts()
                 seen = versions
                 if self._hosts:  # also in a standby, so that taking over does not wait for it

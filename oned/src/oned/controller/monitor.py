@@ -229,8 +229,8 @@ class Monitor:
             while True:
                 async with asyncio.timeout(interval + late):
                     report = await anext(stream)
-                # Only reports change these rows, and their tables come with a zone level.
-                facts = self._changes.services.level, *map(report.get, ("inventory", "addresses"))
+                # Only reports change these rows.
+                facts = report.get("inventory"), report.get("addresses")
                 is_new = facts != stored
                 stored = facts
                 self._tasks.cancel(("lost", host.oid))
@@ -254,9 +254,9 @@ class Monitor:
         result depends on are all unchanged since the last write.
         """
         services = self._changes.services
-        version = services.database.table_version(*reports.SOURCES), services.level
+        version = services.database.table_version(*reports.SOURCES)
         if version != watched.version:
-            watched.sources = self._changes.read(reports.source_rows, watched.host), services.level
+            watched.sources = self._changes.read(reports.source_rows, watched.host)
             watched.version = version
         facts = reports.essence(watched.host, report), watched.sources
         if facts != watched.shown:

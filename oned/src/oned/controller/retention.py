@@ -6,8 +6,6 @@ import structlog
 
 from oned.model.calls.call import Call
 from oned.model.leaps import Leaps
-from oned.model.tables.levels import Level
-from oned.resources.usage.accounting import tracking
 from oned.resources.zone.database import purging
 from oned.resources.zone.database.purging import END, Batch, Period
 from oned.transactions.changes import Changes
@@ -50,12 +48,9 @@ async def run(changes: Changes) -> None:
         if (rounds_left := rounds_left - 1) > 0:
             continue
         rounds_left = INTERVAL_SECONDS // FIRST_SECONDS
-        is_ready = services.level >= Level.OPERATIONS and changes.read(
-            tracking.DATA_MIGRATION.is_done
-        )
         now = services.now()
         leaps = changes.read(Leaps)
-        for kind in (kind for kind in days if days[kind] and is_ready):
+        for kind in (kind for kind in days if days[kind]):
             period = Period(0, leaps.recorded(now - days[kind] * _DAY_SECONDS))
             cursors[kind] = await _purge(changes, kind, period, cursors[kind])
 

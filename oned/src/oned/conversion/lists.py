@@ -3,23 +3,13 @@
 *Object references* are the IDs that an object lists, such as the hosts of a cluster.
 """
 
-from functools import partial
-
-from oned.model.accounts.groups import Group
-from oned.model.accounts.quotas import GROUPS, USERS, Holder
-from oned.model.calls.data_migrations import DataMigration
+from oned.model.accounts.quotas import Holder
 from oned.model.calls.draft import Draft
 from oned.model.common import usage_rows
 from oned.model.pools.objects import PoolObject
-from oned.model.tables.levels import Level
-from oned.resources.clusters import Cluster
-from oned.resources.datastores import Datastore
-from oned.resources.images import Image
 from oned.resources.networks import Network
 from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.ranges import Lease
-from oned.resources.vms.lifecycle import store
-from oned.resources.vms.model import Vm
 
 BATCH = 1000
 """The references, amounts or leases of one object that one log entry moves."""
@@ -54,5 +44,3 @@ def move_leases(draft: Draft, oid: int) -> bool:
     for address_range, index in inline[:BATCH]:
         LeaseEditor.of(draft, oid, address_range).take(index, address_range.inline.pop(index))
     return len(inline) > BATCH
-
-

@@ -3,12 +3,10 @@
 Both follow from the VM and its one order, the pending request to its host.
 """
 
-from oned.model.tables.orders import OpenOrder
 from oned.model.calls.draft import Draft
 from oned.model.vm_states import State
-from oned.resources.vms.capacity import demand, vnc_ports
-from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.lifecycle import derived, store
+from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
 from oned.resources.vms.model import Vm
 
@@ -27,7 +25,6 @@ _BY_STATE = {
     State.CLEANUP_RESUBMIT: ("recreate", "delete", State.POWEROFF),
 }
 """Kind, step, and a state that it may have begun in."""
-
 
 
 def add_rows(draft: Draft, oid: int) -> None:
@@ -66,5 +63,3 @@ def _operation(run: Run) -> OpenOperation | None:
         return None
     since = row.since if row else record.stime
     return OpenOperation(run.vm.oid, 0, kind, step, began_in.name, "{}", since, 0, 0, "", verdict)
-
-

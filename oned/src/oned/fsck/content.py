@@ -13,14 +13,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from oned.base.constants import CREDENTIAL_MIGRATIONS, LEVEL
+from oned.base.constants import CREDENTIAL_MIGRATIONS, FLOOR, LEVEL
 from oned.fsck import objects
 from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import VM, Key, Object, Unreadable
 from oned.model.accounts import protection, stored_secrets
 from oned.model.tables import repairs
 from oned.model.tables.entry import Reader, Row
-from oned.model.tables.levels import FIRST, Level
+from oned.model.tables.levels import FIRST
 from oned.model.tables.repairs import Delete, Guard, Put, Repair, Rewrite, SetText
 
 type Progress = Callable[[str, int, int], None]
@@ -96,14 +96,12 @@ class Content:
 
     @cached_property
     def has_rows(self) -> bool:
-        """Whether the checks may expect rows in the derived tables that level 4 introduces.
+        """Whether the checks may expect rows in the derived tables.
 
-        This is the case if the zone has reached that level and no upgrade's migration is pending.
+        This is the case if the zone is converted, and no upgrade's migration is pending.
         """
         of_upgrades = f"WHERE name NOT LIKE '{CREDENTIAL_MIGRATIONS}%'"
-        return self.level >= Level.OPERATIONS and not self.select(
-            "data_migrations", "name", of_upgrades
-        )
+        return self.level >= FLOOR and not self.select("data_migrations", "name", of_upgrades)
 
     @cached_property
     def live_vms(self) -> dict[int, Object]:

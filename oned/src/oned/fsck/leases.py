@@ -86,7 +86,7 @@ class _Holdings:
 
     Attributes:
         holders: for each address, the number of NICs of each holder.
-        inline: the leases that are in a network's body, as below level 4.
+        inline: the leases that are in a network's body, as before its conversion.
         lost: warnings about NICs whose range was removed by force.
     """
 

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from oned.fsck.content import Content, Derived
 from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import NETWORK, ROUTER, VM, Key, Object
-from oned.model.tables.levels import Level
 from oned.template import types
 
 _IDS = ("VLAN_ID", "OUTER_VLAN_ID")
@@ -46,9 +45,8 @@ def check(content: Content) -> Iterator[Finding]:
     networks = content.pools[NETWORK]
     parents = {oid: each.number("PARENT_NETWORK_ID", -1) for oid, each in networks.items()}
     yield from content.compare(_RESERVATIONS, [it for it in parents.items() if it[1] >= 0])
-    if content.level >= Level.OPERATIONS:
+    if content.has_rows:
         yield from _check_vlan_ids(content)
-    if content.level >= Level.FITNESS:
         yield from content.compare(
             _CLOSED, [(oid,) for oid, it in networks.items() if _is_closed(it)]
         )

@@ -10,7 +10,6 @@ import msgspec
 
 from oned.agent.protocol.records import Stamp
 from oned.model import standby
-from oned.model.calls import compat
 from oned.model.calls.failures import Code, Failure, action_error, transient
 from oned.model.calls.reason_codes import ReasonCode
 from oned.model.federation import membership
@@ -66,7 +65,7 @@ class Copy(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         endpoints: the XML-RPC URLs of the original.
         reason: why it is inactive.
-        reason_code: the ``ReasonCode`` of that, or "". It is unset below ``reason_codes.LEVEL``.
+        reason_code: the ``ReasonCode`` of that, or "". An old row has none.
         moved_from: where the database stood when its directory was found in another place. It is
             set while the zone counts as only moved, and so has taken no precautions of a restore.
     """
@@ -138,7 +137,7 @@ def advice(reader: Reader) -> str:
         return text
     code = copy.reason_code
     if code is msgspec.UNSET:
-        code = compat.code_of_copy(copy.reason)
+        code = ReasonCode.TAKEN_OVER if SUCCESSOR in copy.reason else ""
     if code == ReasonCode.TAKEN_OVER:
         return f"This zone is inactive: {copy.reason}. Stop it, or make it a standby of that zone"
     if copy.phase is Phase.ASKING:

@@ -9,12 +9,8 @@ import msgspec
 from oned.model.federation import membership
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 
 NAME = "ONED_TAKEOVER"
-
-LEVEL = Level.FITNESS
-"""Below this zone level, a leader may ignore the row, so a report makes the zone inactive."""
 
 
 class Word(msgspec.Struct, frozen=True):

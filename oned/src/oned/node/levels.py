@@ -106,7 +106,7 @@ class Levels:
         return ""
 
     def _older_members(self) -> list[Member]:
-        """Return the connected members that would serve this zone although it is below the floor."""
+        """Return the connected members that would serve this zone below the floor."""
         if self._replica.store.state.level >= levels.FLOOR:
             return []
         return [

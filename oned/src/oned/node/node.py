@@ -139,7 +139,14 @@ class Node:
         self.lineage = Lineage(replica, runtime.token)
         self._admission = Admission(replica, self.propose, settings.name, runtime.token)
         self._removal = Removal(replica, self.lineage, settings.name, self.observers.membership)
-        self._levels = Levels(replica, connections, settings, self._proposals, propose=self.propose, transfer=self.transfer_leadership)
+        self._levels = Levels(
+            replica,
+            connections,
+            settings,
+            self._proposals,
+            propose=self.propose,
+            transfer=self.transfer_leadership,
+        )
         self._membership = Membership(
             replica,
             connections,

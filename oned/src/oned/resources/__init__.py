@@ -32,7 +32,6 @@ usage       monitoring, accounting and showback
 reactions   what follows across resources when a host answers, fails or changes its cluster
 checks      what a host lacks for the networks, datastores and other hosts of its cluster
 zone        the zone's servers and database, and its activation after an import or restore
-compat      data migrations from the formats of lower zone levels
 
 Three more span many of these resources:
 

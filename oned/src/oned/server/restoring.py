@@ -18,7 +18,6 @@ from oned.base.clock_and_rng import SYSTEM
 from oned.base.errors import ConfigError, StorageError
 from oned.config import Config, Environment
 from oned.conversion import gate
-lazy from oned.conversion import restores
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER
 from oned.model.access.rules import Rules
@@ -28,9 +27,8 @@ from oned.model.calls.draft import Draft
 from oned.model.federation import membership
 from oned.model.federation.membership import Membership
 from oned.model.observed import Observed
-from oned.model.tables import attributes, levels, orders
+from oned.model.tables import attributes, orders
 from oned.model.tables.entry import Change
-from oned.model.tables.levels import Level
 from oned.model.zones import LOCAL_ZONE
 from oned.resources.zone.restores import federated, precautions
 from oned.resources.zone.restores.future import Future
@@ -45,6 +43,7 @@ from oned.storage.archive.targets import Route, Target
 from oned.storage.sealed.keys import NO_KEYS, Keyring
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
+lazy from oned.conversion import restores
 
 type Rebuild = Callable[[Store, Change], None]
 """Turns the restored content into a zone, and applies a further change."""

@@ -3,8 +3,7 @@
 Nothing here writes to the database.
 """
 
-from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Sequence
 
 from oned.base.clock_and_rng import SYSTEM
 from oned.base.errors import StorageError
@@ -19,16 +18,14 @@ from oned.model.accounts.users import User, stored_password
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.federation import membership
 from oned.model.pools.reference_sets import ReferenceSet
-from oned.model.tables import counters, levels, orders, recognition, zone_history
+from oned.model.tables import counters, levels, recognition, zone_history
 from oned.model.tables.entry import Change, Reader, Statement
-from oned.model.tables.levels import Level
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Member, ServerId
 from oned.resources.accounts.acls import FIRST_RULES
 from oned.resources.accounts.vdcs import grants
 from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, MODELS, TABLES
-from oned.resources.clusters import DEFAULT, Cluster
-from oned.resources.datastores.attributes import first_datastores
+from oned.resources.clusters import Cluster
 from oned.resources.federation import rebuilds
 from oned.resources.zone import defaults
 from oned.resources.zone.defaults import ONEADMIN_GROUP_NAME
@@ -58,7 +55,7 @@ def bootstrap_change(
         zone_endpoint: where clients reach the zone.
         server: the seed, if it is a member from the start. Its ID is marked as allocated.
         now: seconds since the epoch.
-        level: the zone's level, at least the floor. Only simulated servers choose it.
+        level: the zone's level, at least the floor. Only tests choose it.
         config: oned.conf.
         token: generates secrets; see ``Sources``.
     """

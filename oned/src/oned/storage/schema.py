@@ -22,7 +22,6 @@ from sqlalchemy import (
 from oned.conversion.history import NARROW_TABLES, TABLE_LEVELS
 from oned.model.pools.objects import Kind
 from oned.model.tables import attributes
-from oned.model.tables.levels import FIRST, Level
 from oned.model.tables.table import Table as Declaration
 from oned.resources.catalogue import MODELS, TABLES
 

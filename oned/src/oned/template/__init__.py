@@ -15,7 +15,7 @@ schema        validates entire templates; ``warnings`` carries the resulting war
 apps          builds templates from marketplace apps
 cpu_models    ranks the CPU models that hosts report, for the server and the command lines
 ssh_keys      parses public SSH keys
-compat        the size limit for objects that were stored above it
+sizes         the size limit for objects that were stored above it
 """
 
 from oned.template.attributes import Attribute, Value, Vector

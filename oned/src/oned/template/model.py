@@ -18,7 +18,7 @@ from oned.template.attributes import (
     normal_name,
     too_many_names,
 )
-from oned.template.compat import ceiling
+from oned.template.sizes import ceiling
 from oned.template.text import assignment, is_xml, parse_text
 from oned.template.xml import element, parse_stored, parse_xml
 

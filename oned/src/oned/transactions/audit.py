@@ -25,12 +25,11 @@ from oned.model.accounts import users
 from oned.model.audit import describing, gaps, records
 from oned.model.audit.rates import Rates, Source
 from oned.model.audit.reads import RecordedReads
-from oned.model.audit.records import NOBODY, RECORDS, Record
+from oned.model.audit.records import NOBODY, Record
 from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.model.calls.registry import Method, integer, string
 from oned.model.pools import objects
-from oned.model.tables import levels
 from oned.model.tables.entry import Row, Value
 from oned.model.tables.table import Layout
 from oned.telemetry import logs
@@ -79,7 +78,7 @@ class Audit:
 
         Returns:
             The record, for the caller to write to the log file, if the audit table cannot take it
-            because the zone's level is too low or the zone is a standby. Otherwise None.
+            because the zone is a standby. Otherwise None.
         """
         if not (call.changes and (event := call.audit_event or _default_event(call, method))):
             return None
@@ -95,11 +94,10 @@ class Audit:
             call.changes,
             now=call.now,
             stored=partial(self._stored, peek),
-            has_changes=call.has(records.CHANGES_LEVEL),
             call=None if call.replicates else call,  # Copied rows have records in their own zone.
             error=event.error,
         )
-        if not call.has(RECORDS.level) or (is_read_only and self._stays_standby(method)):
+        if is_read_only and self._stays_standby(method):
             return record
         call.changes += (records.insert(call, record),)
         return None
@@ -234,10 +232,9 @@ class Audit:
         now = int(self._sources.wall())
         build = partial(describing.build_record, caller, method, arguments, now=now, error=error)
         try:
-            has_changes = levels.of(self._database.reader) >= records.CHANGES_LEVEL
-            record = build(stored=partial(self._stored, lambda *_: None), has_changes=has_changes)
+            record = build(stored=partial(self._stored, lambda *_: None))
         except StorageError:
-            record = build(stored=lambda *_: None, has_changes=False)
+            record = build(stored=lambda *_: None)
         if facts:
             details = records.DECODER.decode(record.details)
             details.parameters.update(facts)

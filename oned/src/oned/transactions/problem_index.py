@@ -103,8 +103,6 @@ class ProblemIndex:
     def _list(self, source: Source) -> Iterator[None]:
         """Index the facts of all live objects of a pool. Yield wherever the caller may pause."""
         last = -1
-        if self._changes.services.level < source.kind.level:
-            return
         sql = f"SELECT oid FROM {source.kind.live_rows} AND oid > ? ORDER BY oid LIMIT ?"  # noqa: S608
         while ids := [int(oid or 0) for (oid,) in self._database.reader.rows(sql, (last, BATCH))]:
             last = ids[-1]

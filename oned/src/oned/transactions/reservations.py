@@ -15,7 +15,7 @@ from oned.model.access.callers import Caller
 from oned.model.tables.entry import Statement
 from oned.model.tables.rows import Key
 from oned.model.tables.table import BY_KEY, Table
-from oned.template.compat import ceiling
+from oned.template.sizes import ceiling
 from oned.transactions.budget import Budget
 from oned.transactions.row_locks import NO_TICKET, Pending
 from oned.transactions.shares import Payer

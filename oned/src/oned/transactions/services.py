@@ -14,8 +14,8 @@ from oned.model.access import rules
 from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call, Facts
-from oned.model.calls.failures import level_too_low, transient
 from oned.model.calls.data_migrations import PROGRESS
+from oned.model.calls.failures import level_too_low, transient
 from oned.model.calls.registry import Method
 from oned.model.calls.values import Answer
 from oned.model.federation import membership
@@ -128,7 +128,9 @@ class TransactionServices:
         self.observed.key_file = self.vault.read
         self.forecasts = self.observed.forecasts = Forecasts(database.table_version, sources.now)
         self.sources = sources
-        self.zone = Followed(database, attributes.TABLE, ZoneState.read, zones.KIND.table, PROGRESS.name)
+        self.zone = Followed(
+            database, attributes.TABLE, ZoneState.read, zones.KIND.table, PROGRESS.name
+        )
         self.conversion_error = ""
         """Why the last batch of the conversion failed on this server."""
         self._rules = Followed(database, rules.TABLE, self._read_rules)

@@ -12,7 +12,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.slices import QUERY, Paced, Steps
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import rows
-from oned.model.tables.levels import Level
 from oned.model.tables.row_changes import RowChange
 from oned.resources.clusters import Cluster
 from oned.resources.reactions.fencing.forecasts import Forecast
@@ -55,7 +54,7 @@ class SurvivalWatch:
         """
         services = self._services
         is_active = services.phase is Phase.ACTIVE and not services.zone_disabled
-        if not (is_active and services.database.leads() and services.level >= Level.OPERATIONS):
+        if not (is_active and services.database.leads()):
             self._term = self._version = None
             self.forecasts = []
         elif self._version != services.forecasts.version or self._term != services.database.term:

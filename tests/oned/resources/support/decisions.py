@@ -7,6 +7,9 @@ from contextlib import contextmanager
 from types import SimpleNamespace
 
 from oned.config import Config
+from lab.old_zones import at_level
+from oned.controller import converter
+from oned.conversion import gate, seeds
 from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call
@@ -73,14 +76,13 @@ class Known:
     def _create(self, level) -> None:
         self._connection.deserialize(empty_content())
         self.write(
-            bootstrap_change(
+            at_level(bootstrap_change(
                 oneadmin=("oneadmin", "pw"),
                 serveradmin_password="secret",
                 zone_endpoint="http://localhost:2633/RPC2",
                 server=None,
                 now=1_700_000_000,
-                level=level,
-            ).statements
+            ), level).statements
         )
 
     def write(self, statements) -> None:
@@ -88,11 +90,13 @@ class Known:
             self._connection.execute(*statement)
 
     def raise_level(self) -> None:
-        """Raise the zone to the latest level, without running its data migrations."""
-        self.write(raised(self, LATEST, self.config).statements)
+        """Raise the zone to the floor, without running its data migrations."""
+        self.write(seeds.raised(self, self.config).statements)
 
     def migrate(self) -> None:
         """Run all data migrations to their end."""
+        while gate.unfinished(self):
+            self.decide(converter.convert_batch)
         while unfinished := PROGRESS.find(self):
             self.decide(DATA_MIGRATIONS[unfinished[0].name].advance)
 

@@ -1,6 +1,7 @@
 """Verifies a backup by starting a temporary server on it."""
 
 import dataclasses
+import json
 import os
 import secrets
 import signal
@@ -182,15 +183,21 @@ def _stop(process: subprocess.Popen[bytes]) -> None:
 def _wait(process: subprocess.Popen[bytes], config: Config, log: Path) -> None:
     """Wait until the server is ready and its API port is open, or raise ``BackupUnusable``.
 
-    Both are checked because the server opens its ports one by one.
+    Both are checked because the server opens its ports one by one. The conversion of an earlier
+    release's backup is awaited too, for as long as it makes progress.
     """
-    ready = f"http://{ADDRESS}:{config.admin.port}/readyz"
-    for _ in attempts(START_SECONDS, _POLL_SECONDS):
-        if process.poll() is not None:
-            break
-        with suppress(OSError), urllib.request.urlopen(ready, timeout=1):
-            socket.create_connection((ADDRESS, config.port), timeout=1).close()
-            return
+    admin = f"http://{ADDRESS}:{config.admin.port}"
+    stage, before = "", None
+    while stage != before and process.poll() is None:
+        before = stage
+        for _ in attempts(START_SECONDS, _POLL_SECONDS):
+            if process.poll() is not None:
+                break
+            with suppress(OSError), urllib.request.urlopen(f"{admin}/readyz", timeout=1):  # noqa: S310
+                socket.create_connection((ADDRESS, config.port), timeout=1).close()
+                with urllib.request.urlopen(f"{admin}/status", timeout=1) as status:  # noqa: S310
+                    if not (stage := json.load(status)["closed"]):
+                        return
     log_tail = log.read_bytes()[-_LOG_BYTES:].decode(errors="replace").strip()
     ended = "ended" if process.poll() is not None else f"is not ready after {START_SECONDS:g} s"
     raise BackupUnusable(f"a server with the backup {ended}. It said:\n{log_tail}")

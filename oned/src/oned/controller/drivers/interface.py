@@ -8,7 +8,7 @@ from oned.agent.protocol.wire import Successor
 from oned.base.errors import OnedError
 
 type StoredKeys = Callable[[], Mapping[str, str] | None]
-"""Returns the zone's SSH host keys by name, or None below the zone level that stores them."""
+"""Returns the zone's SSH host keys by name, or None if the driver belongs to no zone."""
 
 
 def no_stored_keys() -> None:

@@ -26,7 +26,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.common import sealing
 from oned.model.pools.objects import named
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.resources.hosts import outlines
 from oned.resources.hosts.model import ERROR, OFFLINE, Host
@@ -38,7 +37,6 @@ from oned.resources.vms.records.sites import Site
 from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import pause
 
-LEVEL = Level.SHARED_FAULTS
 ROUND_SECONDS = 0.5
 """Changes within this time share a write."""
 PER_SECOND = 100
@@ -49,7 +47,7 @@ because two records would add more than 5 % to the CPU time of starting many VMs
 BATCH = 16
 ANSWER_SECONDS = 60.0
 KEY_SECONDS = 5.0
-"""The interval between checks for a new ``one_key`` or zone level."""
+"""The interval between checks for a new ``one_key``."""
 
 _log = structlog.get_logger()
 
@@ -87,7 +85,8 @@ class RecordWriter:
         ``order`` is returned unchanged if orders of its kind carry no record, a rate limit is
         reached, or the record cannot be written now.
         """
-        if sites.may_carry(row) and self._admit(row) and (call := self._call()).has(LEVEL):
+        if sites.may_carry(row) and self._admit(row):
+            call = self._call()
             site = sites.of_order(call, row)
             self._builder.advance(call)
             if site and (deposit := self._deposit(call, row.oid, site)):
@@ -116,8 +115,6 @@ class RecordWriter:
 
         All VMs are due at the start, and whenever the zone's encryption key changes.
         """
-        while not self._call().has(LEVEL):  # noqa: ASYNC110
-            await asyncio.sleep(KEY_SECONDS)
         self._agenda.wake = self._has_work.set
         used_key: bytes | None = None
         while True:

@@ -116,15 +116,13 @@ def build_record(
     *,
     now: int,
     stored: Stored,
-    has_changes: bool,
     call: Call | None = None,
     error: str = "",
 ) -> Record:
     """Build the audit record of a call, with ID 0. ``stored`` reads the rows before the call.
 
     Without ``statements`` it is marked as a *note*: the record of a call that changed nothing. Rows
-    are compared only if ``call`` is given. ``has_changes`` says that the zone's level allows the
-    objects' names and differences to be stored.
+    are compared only if ``call`` is given.
 
     Raises:
         Failure: the record would exceed ``RECORD_MAX``.
@@ -152,7 +150,7 @@ def build_record(
             parameters,
             error,
             omitted,
-            changes if has_changes else [],
+            changes,
             tasks.handles(call) if call else [],
         )
     )

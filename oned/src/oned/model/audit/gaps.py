@@ -18,9 +18,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.json_rows import JsonRows
 from oned.model.tables.entry import Reader, Statement
-from oned.model.tables.levels import Level
 
-LEVEL = Level.SHARED_FAULTS
 CHANGES = "changes"
 OTHER_CALLS = "other calls"
 
@@ -57,10 +55,8 @@ def change(
 ) -> tuple[Statement, ...]:
     """Return the statements that open and close these gaps, and insert a record for each.
 
-    A gap that is already open or closed is skipped. Below ``LEVEL``, there are no statements.
+    A gap that is already open or closed is skipped.
     """
-    if not call.has(LEVEL):
-        return ()
     before = open_gaps(call.reader)
     after = before.union(begun).difference(ended)
     if after == before:

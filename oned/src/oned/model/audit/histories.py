@@ -13,7 +13,7 @@ from oned.model.audit import records
 from oned.model.audit.records import NOBODY, RECORDS, Details, Record
 from oned.model.calls.call import Call
 from oned.model.federation import membership
-from oned.model.tables import levels, zone_history
+from oned.model.tables import zone_history
 from oned.model.tables.entry import Reader, Statement
 
 CALL = "zone.restore"
@@ -34,19 +34,14 @@ def begin(reader: Reader, cause: str, now: int) -> tuple[Statement, ...]:
         cause: why the zone was restored, such as "backup" or "lost quorum".
         now: seconds since 1970.
     """
-    if levels.of(reader) < RECORDS.level:
-        return ()
     return (Statement(records.INSERT.sql, tuple(_build_record(reader, cause, now))),)
 
 
 def begin_in(call: Call, cause: str) -> tuple[Statement, ...]:
     """Return the INSERT of a new history's first record, and advance the call's audit ID to it.
 
-    The call's own record, and all later ones, then follow this one. The result is empty if the
-    zone's level has no audit table.
+    The call's own record, and all later ones, then follow this one.
     """
-    if not call.has(RECORDS.level):
-        return ()
     record = _build_record(call.reader, cause, call.now)
     call.ids[RECORDS.name] = record.id - 1
     return (records.insert(call, record),)

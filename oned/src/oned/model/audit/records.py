@@ -29,9 +29,6 @@ REFUSED = "refused"
 CREATED = "created"
 DELETED = "deleted"
 
-CHANGES_LEVEL = Level.SHARED_FAULTS
-"""The zone level from which records have ``Details.changes``."""
-
 
 class Change(msgspec.Struct, array_like=True, omit_defaults=True):
     """An object of a record: its group and name after the call, and its differences, if any.
@@ -135,13 +132,11 @@ def insert(call: Call, record: Record) -> Statement:
 def hide_from_tenants(draft: Draft) -> None:
     """Add a write to ``draft`` that makes all existing records visible only to administrators.
 
-    This is needed when user IDs are renumbered. Nothing is written if the zone has no audit table
-    yet.
+    This is needed when user IDs are renumbered.
     """
     reader = draft.call.reader
-    if draft.call.has(RECORDS.level):
-        last = reader.last_id(RECORDS.name) or last_id(reader)
-        draft.put(attributes.ROWS, attributes.Attribute(_FIRST_FOR_TENANTS, str(last)))
+    last = reader.last_id(RECORDS.name) or last_id(reader)
+    draft.put(attributes.ROWS, attributes.Attribute(_FIRST_FOR_TENANTS, str(last)))
 
 
 def last_hidden(reader: Reader) -> int:

@@ -13,8 +13,7 @@ failures          error codes and messages; ``subjects`` names the input at faul
                   has everyday terms
 replies           sends a failure's details as HTTP headers; ``opennebula_failures`` infers them
                   where they are missing
-reason_codes      names the errors that code has to recognise; ``compat`` infers these codes from
-                  the texts of earlier releases
+reason_codes      names the errors that code has to recognise
 slices            splits long work into steps; ``long_changes`` uses that to change many objects
 effects           side effects that a call can request; ``ordering`` builds orders for hosts
 tasks             links a call to the work that continues after it, and stores how that ends

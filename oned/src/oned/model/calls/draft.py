@@ -323,13 +323,9 @@ class Draft:
     def _set_references(self, owner: PoolObject) -> None:
         """Write the rows for IDs that were added to or removed from the ID sets of ``owner``.
 
-        An example is a datastore's set of images. If the zone's level has no table for these rows
-        yet, added IDs go into the owner's XML instead.
+        An example is a datastore's set of images.
         """
         for relation, members in owner.reference_sets().items():
-            if not self.call.has(REFERENCES.level):
-                members.inline |= members.added
-                continue
             for member in sorted(members.added):
                 self.put(REFERENCES, Reference(relation, owner.oid, member), is_new=True)
             for member in sorted(members.removed):

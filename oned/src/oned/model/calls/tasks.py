@@ -13,10 +13,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.federation.app_jobs import JOBS
 from oned.model.tables import orders, rows, series
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
-
-LEVEL = Level.SHARED_FAULTS
 
 KEPT = 20_000
 """The most rows of tasks. Each new one deletes the oldest."""
@@ -72,7 +69,6 @@ class Task(NamedTuple):
 TASKS = Table(
     "object_tasks",
     Task,
-    level=LEVEL,
     indexes=(("status", "subject", "oid"),),
     has_counter=True,
     shared=False,
@@ -88,11 +84,9 @@ _BEGINNING = re.compile("<METHOD>[^<]|<STAGE>started<")
 """Matches a log line with the event that begins a task. Messages are escaped, so none does."""
 
 
-def begin(draft: Draft, subject: Subject, oid: int) -> Task | None:
-    """Store and return a running task of the current call; None if the zone's level is too low."""
+def begin(draft: Draft, subject: Subject, oid: int) -> Task:
+    """Store and return a running task of the current call."""
     call = draft.call
-    if not call.has(LEVEL):
-        return None
     number = draft.new_id(TASKS.name)
     task = Task(number, subject.value, oid, Status.RUNNING.value, call.method, call.now)
     draft.put(TASKS, task, is_new=True)
@@ -104,8 +98,6 @@ def begin(draft: Draft, subject: Subject, oid: int) -> Task | None:
 
 def running(draft: Draft, subject: Subject, oid: int) -> list[Task]:
     """Return the object's tasks that have not ended."""
-    if not draft.call.has(LEVEL):
-        return []
     return draft.find(TASKS, status=Status.RUNNING.value, subject=subject.value, oid=oid)
 
 
@@ -124,7 +116,7 @@ def cancel(draft: Draft, subject: Subject, oid: int) -> None:
 def handles(call: Call) -> list[Handle]:
     """Return a handle for each object on which ``call.changes`` begin a task.
 
-    The list is empty if the call is complete, or if the zone's level is too low.
+    The list is empty if the call is complete.
     """
     begun: dict[tuple[str, int], int] = {}
     has_work = call.method == "one.cluster.planexecute"
@@ -140,6 +132,6 @@ def handles(call: Call) -> list[Handle]:
         elif sql in _NEW_WORK:
             has_work = True
     if not begun:
-        return [UNTRACKED] if has_work and call.has(LEVEL) else []
+        return [UNTRACKED] if has_work else []
     listed = [(noun, oid, number) for (noun, oid), number in begun.items()]
     return listed if len(listed) <= HANDLES_MAX else [*listed[:HANDLES_MAX], UNTRACKED]

@@ -55,7 +55,7 @@ class Authorship[T: PoolObject]:
     def is_trusted(self, call: Call, found: T) -> bool:
         """Whether an administrator wrote all privileged values of a stored object."""
         key = (int(found.KIND.type), found.oid)
-        row = AUTHORS.get(call.reader, *key) if call.has(AUTHORS.level) else None
+        row = AUTHORS.get(call.reader, *key)
         return bool(row.is_admin) if row else self.by_owner(found)
 
     def after_edit(self, call: Call, former: T, found: T) -> bool:
@@ -83,24 +83,19 @@ class Authorship[T: PoolObject]:
         """Write an object's ``AUTHORS`` row to the draft, or delete it if none is needed.
 
         The object must already have its final owner.
-
-        Raises:
-            Failure: untrusted values need a row, but the zone's level has no such table yet.
         """
         call = draft.call
         values = self.find(call, found) if is_trusted != self.by_owner(found) else set()
         if not values:
             forget(draft, found)
-        elif call.has(AUTHORS.level):
+        else:
             draft.put(AUTHORS, Author(int(found.KIND.type), found.oid, int(is_trusted)))
-        elif not is_trusted:
-            call.require(AUTHORS.level, f"Giving a user's {first(values)} to an administrator")
 
 
 def forget(draft: Draft, found: PoolObject) -> None:
     """Delete the object's ``AUTHORS`` row in the draft, if it has one."""
     key = (int(found.KIND.type), found.oid)
-    if draft.call.has(AUTHORS.level) and draft.get(AUTHORS, *key):
+    if draft.get(AUTHORS, *key):
         draft.delete(AUTHORS, *key)
 
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from typing import Literal, Protocol
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
@@ -19,10 +20,12 @@ from oned.model.common.authorship import Authorship
 from oned.model.federation import scopes
 from oned.model.pools import names
 from oned.model.pools.objects import Kind, PoolObject
-from oned.model.tables import levels
 from oned.template import Template
-from oned.template.compat import ceiling
 from oned.template.schema import Schema
+from oned.template.sizes import ceiling
+
+_MAY_BE_OVERSIZED = (ObjectType.USER, ObjectType.GROUP, ObjectType.DOCUMENT, ObjectType.ZONE)
+"""The kinds of which a zone can hold objects from before their size had a limit."""
 
 Verb = Literal[
     "info", "list", "filtered_list", "update", "rename", "delete", "chmod", "chown", "lock"
@@ -106,22 +109,20 @@ def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None
     """Return a ``Resource.quota`` hook that limits an object's XML to ``most`` characters.
 
     The hook takes (call, user ID, object ID), and returns a function that raises ``Failure`` for an
-    oversized object. A stored object passes if its template does not grow. For the kinds of the
-    first release, an oversized template may grow to the limit's next multiple.
+    oversized object. A stored object passes if its template does not grow. For the kinds in
+    ``_MAY_BE_OVERSIZED``, an oversized template may grow to the limit's next multiple.
     """
 
     def check(call: Call, oid: int, candidate: PoolObject) -> None:
         """Raise ``Failure`` if the object exceeds the size limit, and is new or its template grew.
 
-        An object that an early release stored above the limit may grow to the limit's next
-        multiple.
+        An object that is stored above the limit may be allowed to grow to its next multiple.
         """
         if (size := len(candidate.body())) <= most:
             return
         if stored := candidate.load(call.reader, oid):
             before = len(stored.template.to_xml())
-            # Objects of the first level may have been stored without this limit.
-            has_room = candidate.KIND.level == levels.FIRST and size <= ceiling(before, most)
+            has_room = candidate.KIND.type in _MAY_BE_OVERSIZED and size <= ceiling(before, most)
             if has_room or len(candidate.template.to_xml()) <= before:
                 return
         raise internal_error(

@@ -19,7 +19,6 @@ from oned.model.pools.objects import MODELS, Kind, PoolObject
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.template import Attribute, Template, Vector
 
 _MARK = "ONE_KEY_MARK"
@@ -31,13 +30,12 @@ _PINNED = attributes.Attribute("KEY_PINNED", "YES")
 def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
     """Return the attributes of a resource that are stored encrypted: ``NAME`` or ``VECTOR/ITEM``.
 
-    These are oned.conf's list and, from zone level 7, the zone's own credentials. Below that level,
-    a server may lead that decrypts only what the list names.
+    These are oned.conf's list, and the zone's own credentials.
     """
     listed = call.config.encrypted_attributes.get(kind.setting_prefix, ())
     always = ALWAYS_ENCRYPTED.get(kind.setting_prefix)
     omitted = [path for path in always if path not in listed] if always else ()
-    return (*listed, *omitted) if omitted and call.has(Level.SHARED_FAULTS) else listed
+    return (*listed, *omitted) if omitted else listed
 
 
 def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:

@@ -1,8 +1,7 @@
 """Keeps the quota usage of each image and network in a row of its own.
 
 A group may use thousands of persistent images, and each new VM rewrites the group's quota XML.
-Below zone level 4, all usage is in that XML. From then on, an amount moves to a row when it
-changes, or by a data migration.
+An amount that is still in that XML moves to a row when it changes.
 
 ``holder`` says whether an ID is a user's or a group's.
 """
@@ -70,7 +69,7 @@ def edit(draft: Draft, holder: Holder, oid: int, metrics: Iterable[tuple[str, st
         lambda: (holder.load(draft.call.reader, oid) or Quotas(), set[tuple[str, str]]()),
         lambda edited: _write(weak, holder, oid, *edited),
     )
-    for item, key, metric in metrics if draft.call.has(USAGE.level) else ():
+    for item, key, metric in metrics:
         if item in METRICS and (item, key) not in in_rows:
             in_rows.add((item, key))
             if row := draft.get(USAGE, holder.table.name, oid, item, int(key)):
@@ -99,5 +98,4 @@ def _write(
 def remove(draft: Draft, holder: Holder, oid: int) -> None:
     """Delete the quotas of a user or group."""
     draft.delete(holder.table, oid)
-    if draft.call.has(USAGE.level):
-        draft.clear(USAGE, holder.table.name, oid)
+    draft.clear(USAGE, holder.table.name, oid)

@@ -56,7 +56,6 @@ class Kind:
         has_sizes: the sizes of an owner's objects can be summed without reading them.
         found_by: an SQL expression over the body, which gets an index.
         live: an SQL condition for the objects that have not ended, if ended ones are kept.
-        is_read_mostly: unused, as is ``mostly_same``; release 0.6 accepted them.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
         private_in: the tables whose column ``oid`` lists its private objects, if it has any.
@@ -75,12 +74,10 @@ class Kind:
     level: int = FLOOR
     has_sizes: bool = False
     found_by: str = ""
-    is_read_mostly: bool = False
     called: str = ""
     stored_in: str = ""
     private_in: tuple[str, ...] = ()
     configured_as: str = ""
-    mostly_same: tuple[str, ...] = ()
     shared: bool | None = None
     live: str = ""
 

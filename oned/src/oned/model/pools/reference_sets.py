@@ -1,7 +1,7 @@
 """Sets of IDs that may grow large, such as the VMs of an image, with one row for each member.
 
 A set is identified by its *relation*, such as ``IMAGE/VMS``, and the ID of its owner, here the
-image. Zones below level 4 keep the members *inline*, in the owner's XML.
+image. Members can also be *inline*, in the owner's XML, as those of a new zone's objects are.
 
 A resource declares ``elements.references(name)`` and a field of type ``ReferenceSet``. ``Draft``
 writes the rows, and ``oned.model.common.joins`` puts them into the XML that clients get.
@@ -63,7 +63,7 @@ class ReferenceSet(MutableSet[int]):
     An object that was parsed rather than loaded knows only the members in its XML.
 
     Attributes:
-        inline: the members in the owner's body, where zones below level 4 keep them.
+        inline: the members in the owner's body.
         added: the members that need a row.
         removed: the members whose row is to be deleted.
     """

@@ -60,7 +60,7 @@ class OpenOrder(NamedTuple):
     def row(self, key: str) -> Attribute:
         """Encode the order as a JSON row named ``key``.
 
-        Unused operation fields are left out, because a server of level 3 refuses them.
+        Unused operation fields are left out.
         """
         fields = self._asdict()
         if self.host_id == -1:

@@ -15,7 +15,7 @@ from oned.model.common import verbs
 from oned.model.tables import at_rest
 from oned.resources.accounts import revocations
 from oned.resources.accounts.users import BODY_MAX
-from oned.template.compat import ceiling
+from oned.template.sizes import ceiling
 
 TIME_MAX = {"ldap": 86400, "oidc": 86400, "saml": 86400}
 """Seconds that a login token may be valid, by driver; others have no bound."""

@@ -1,5 +1,6 @@
 """An image as it is stored, and the states that follow from what uses it."""
 
+import re
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar
@@ -8,7 +9,6 @@ from oned.agent.protocol import disk_types
 from oned.agent.protocol.backups import DUMMY_SOURCE
 from oned.model.access.acl import ObjectType
 from oned.model.accounts.quotas import Usage
-from oned.model.calls import compat
 from oned.model.calls.call import Call
 from oned.model.calls.failures import dated, internal_error, not_supported
 from oned.model.calls.reason_codes import ReasonCode
@@ -51,7 +51,7 @@ _OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS", BACKUP_DISKS)
 SOURCE_END = "substr({0}, instr({0}, ']]></SOURCE>'), -24)"
 """In SQL, the end of an image's SOURCE: its ID and the random part of its name, or a hash."""
 
-_ERROR_CODE = "ONEZONE_ERROR_CODE"
+ERROR_CODE = "ONEZONE_ERROR_CODE"
 """The template attribute with the ``ReasonCode`` of ERROR, if that has one."""
 
 SAVE_AS = "save_as"
@@ -238,24 +238,30 @@ class Image(PoolObject):
         """Clear the LOCKED, DISABLED or ERROR state and its message: become READY, or in use."""
         self.state = State.READY
         self.template.remove("ERROR")
-        self.template.remove(_ERROR_CODE)
+        self.template.remove(ERROR_CODE)
         self.update_state()
 
     def fail(self, message: str, now: int) -> None:
         """Put the image in state ERROR, with the dated message in its template."""
         self.template.set("ERROR", dated(message, now))
-        self.template.remove(_ERROR_CODE)
+        self.template.remove(ERROR_CODE)
         self.state = State.ERROR
 
     def fail_with_code(self, call: Call, code: ReasonCode, message: str) -> None:
         """Put the image in state ERROR like ``fail``, and store ``code``."""
         self.fail(message, call.now)
-        self.template.set(_ERROR_CODE, code.value)
+        self.template.set(ERROR_CODE, code.value)
 
     @property
     def error_code(self) -> str:
         """The ``ReasonCode`` of the image's ERROR, or "" if none is known."""
-        return self.template.get(_ERROR_CODE) or compat.code_of_image(self.template.get("ERROR"))
+        return self.template.get(ERROR_CODE) or _code_in_text(self.template.get("ERROR"))
+
+
+def _code_in_text(error: str) -> str:
+    """Return the reason code that the text of an ERROR without a stored code implies, or ""."""
+    is_adoption = re.match(r"[\w :]{24}: Error adopting image: ", error)
+    return ReasonCode.ADOPTION_FAILED if is_adoption else ""
 
 
 def parse_type(name: str) -> Type:

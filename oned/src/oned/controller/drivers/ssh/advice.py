@@ -15,7 +15,7 @@ class Advice:
     """Messages about one host.
 
     ``host``, ``port`` and ``user`` are as SSH's ``config`` resolves them, and ``name`` is the
-    zone's for the host. ``can_store`` says that the zone's level lets it store host keys.
+    zone's for the host. ``can_store`` says that there is a zone, which can store host keys.
     """
 
     directory: Path

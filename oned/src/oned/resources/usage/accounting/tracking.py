@@ -5,13 +5,10 @@ This happens in the log entry of each change of a VM, so no failover can separat
 
 from dataclasses import replace
 
-from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import WRITTEN, Draft
-from oned.model.tables import rows, series
-from oned.model.tables.levels import Level
 from oned.resources.vms.history import ledger, transitions
 from oned.resources.vms.history.ledger import LEDGER
-from oned.resources.vms.model import HistoryRecord, Vm
+from oned.resources.vms.model import Vm
 
 _CHOWN = 31
 _RESIZE = 35
@@ -60,5 +57,3 @@ def _split(draft: Draft, vm: Vm, action: int) -> None:
     former.uid = call.caller.uid
     former.gid = call.caller.gid
     transitions.open_record(draft, vm, record)
-
-

@@ -22,7 +22,8 @@ deployment        puts a VM on a host
 takeover          moves an operation off a fenced host
 restore_guard     refuses operations that are unsafe after a restore of the zone
 rights            the right that each action needs
-store             loads and saves the rows; ``compat`` has the format of level 3
+store             loads and saves the rows
+derived           the placement of a VM that has none stored
 """
 
 from oned.resources.vms.lifecycle.declaration import (

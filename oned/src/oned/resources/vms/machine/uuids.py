@@ -6,9 +6,8 @@ Hosts address a domain by its UUID, so a VM with another's could block it, or be
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
-from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft, derive
-from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.failures import internal_error
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.model.vm_states import State

@@ -11,8 +11,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
-from oned.model.calls.data_migrations import DataMigration
-from oned.model.calls.draft import Draft, derive
+from oned.model.calls.draft import derive
 from oned.model.pools.elements import writer
 from oned.model.pools.paths import BodyPath
 from oned.model.tables.levels import Level

@@ -17,7 +17,6 @@ from oned.model.calls.failures import not_found
 from oned.model.pools.objects import MODELS, Kind
 from oned.model.pools.paths import BodyFields
 from oned.model.tables import attributes, series, zone_history
-from oned.model.tables.levels import Level
 from oned.resources.images import Image
 from oned.resources.networks import filtering
 from oned.resources.vms.backups.rows import BACKUPS
@@ -133,7 +132,7 @@ class Builder:
             former_history=self._former_history(vm) if has_former else "",
             port_holder=holder or "",
             schedules=tuple(schedules),
-            backup=BACKUPS.get(reader, vm.oid) if has_rows else None,
+            backup=BACKUPS.get(reader, vm.oid),
             images=images,
             references=tuple(filter(None, map(self._reference, sorted(keys)))),
         )

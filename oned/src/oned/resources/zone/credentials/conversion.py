@@ -15,7 +15,6 @@ from oned.model.calls.draft import Draft
 from oned.model.common import sealing
 from oned.model.tables import at_rest, attributes
 from oned.model.tables.entry import Row, Value
-from oned.model.tables.levels import Level
 from oned.model.tables.table import UNREAD, Layout
 
 

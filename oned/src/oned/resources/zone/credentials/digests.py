@@ -23,7 +23,6 @@ from oned.model.common import sealing
 from oned.model.federation.log import LOG, Record, SharedRow
 from oned.model.tables import attributes
 from oned.model.tables.entry import Statement
-from oned.model.tables.levels import Level
 from oned.model.tables.table import BY_KEY
 from oned.resources.accounts import password_hashes
 from oned.resources.federation import rebuilds

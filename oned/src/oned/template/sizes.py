@@ -1,4 +1,4 @@
-"""Computes the size limit for an object that release 0.1 stored above the current limit."""
+"""Computes the size limit for an object that is stored above the usual one."""
 
 
 def ceiling(stored: int, limit: int) -> int:
