@@ -128,7 +128,7 @@ class Ledger:
         assert entry.index == self.last_committed + 1
         self.committed[entry.index] = (entry.term, zlib.crc32(entry.data))
         self.data.append(entry.data)
-        if entry.data and levels.of(self.reference) >= levels.Level.FITNESS:
+        if entry.data and levels.of(self.reference) >= levels.FLOOR:
             self.audited.append(entry.data)
         self.reference.apply(entry.data)
         self.on_commit(entry.data)

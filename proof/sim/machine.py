@@ -14,6 +14,10 @@ from oned.api.dispatcher import Dispatcher
 from oned.api.services import Services
 from oned.api.steps.request import Envelope
 from oned.config import Config, default_text, parse_config
+from oned.controller import converter
+from oned.controller.tasks import Tasks
+from oned.raft.types import Term
+from oned.transactions.changes import Changes
 from oned.model.tables import levels
 from oned.node import Node, Observers, Runtime, Settings
 from oned.raft.timing import Options
@@ -48,17 +52,42 @@ REGISTRY = all_methods()
 CONFIG = parse_config(default_text().replace("SERVER_ID   = -1", 'SERVER_ID = "AUTO"'))
 
 
+PRETENDED = LATEST + 1
+"""The level of the simulated release. It adds nothing, but the zone must rise to it."""
+
 MIXED_EVERY = 5
 """One seed in this many has servers of two versions."""
 
 
 class Former(Options):
-    """An older version, with only the first level, and a longer lease."""
+    """An older version, without the pretended level, and with a longer lease."""
 
     @property
     @override
     def lease(self) -> float:
         return self.election_timeout
+
+
+def _convert_first(node: Node, changes: Changes) -> None:
+    """Have a leader convert a closed zone before it starts its work, as a real server does."""
+    observers, tasks = node.observers, Tasks(changes.services.sources.now)
+    leading, following = observers.leading, observers.following
+
+    async def convert(term: Term) -> None:
+        await converter.run(changes)
+        leading(term)
+
+    def lead(term: Term) -> None:
+        if changes.services.is_closed:
+            tasks.start("conversion", partial(convert, term))
+        else:
+            leading(term)
+
+    def follow(term: Term) -> None:
+        tasks.cancel_all()
+        following(term)
+
+    observers.leading, observers.following = lead, follow
 
 
 class Witness(Protocol):
@@ -232,6 +261,7 @@ class Machine(Host):
         services = Services(node, self.config, sources=node.sources, keys=self.keys)
         self._dispatcher = Dispatcher(services, REGISTRY, SimForwarder(self))
         self._wire(node, self._dispatcher)
+        _convert_first(node, self._dispatcher.changes)
         self.on_start(node)
         await node.start(self.peers)
 
@@ -267,7 +297,7 @@ class Machine(Host):
             solo=False,
             name=self.name,
             digest_pass_seconds=DIGEST_PASS_SECONDS,
-            latest_level=levels.FIRST if release is Former else LATEST,
+            latest_level=LATEST if release is Former else PRETENDED,
             config=Config(raft=self.config.raft),
         )
 
@@ -282,7 +312,7 @@ class Machine(Host):
 
         In mixed worlds it is random until the level has risen.
         """
-        mixed = self.world.seed % MIXED_EVERY == 1 and self.world.level() == levels.FIRST
+        mixed = self.world.seed % MIXED_EVERY == 1 and self.world.level() < PRETENDED
         return Former if mixed and self.world.chance("releases").random() < 0.5 else Options
 
     def _failed(self, failed: asyncio.Future[None]) -> None:

@@ -13,6 +13,9 @@ from pathlib import Path
 
 from oned.model.tables import levels
 from proof.linearizability import Outcome
+from unittest.mock import patch
+from oned.storage import server_state
+from proof.sim.machine import PRETENDED
 from proof.sim import decoded, faults, liveness
 from proof.sim.limits import set_limits
 from proof.sim.logs import configure_logs
@@ -20,7 +23,7 @@ from proof.sim.rules import Broken, Violation
 from proof.sim.scenarios import SCENARIOS as OTHERS
 from proof.sim.scenarios.upgrades import downgrade_at_the_last_moment
 from proof.sim.trial import CONVERGE_SECONDS, HOSTILE_SECONDS, Fault, Trial
-from proof.sim.world import World
+from proof.sim.world import OldWorld, World
 
 SCENARIOS = {**liveness.SCENARIOS, **OTHERS}
 SCENARIOS_A_SEED = 3
@@ -95,7 +98,7 @@ def simulate(
         kept, drawn = [], [scenario]
     _, result = run_world(
         seed,
-        lambda directory: Trial(World(seed, servers, directory, tells=notes or verbose)),
+        lambda directory: Trial((OldWorld if seed % 5 == 2 else World)(seed, servers, directory, tells=notes or verbose)),
         lambda trial: _live(trial, kept, drawn, WARM_UP_SECONDS if scenario else HOSTILE_SECONDS),
         verbose=verbose,
     )
@@ -117,7 +120,7 @@ def run_world[T: Trial](
         gc.freeze()  # Scanning the modules would take a thirtieth of the time.
     set_limits(seed)
     violation = None
-    with _directory() as directory:
+    with _directory() as directory, patch.object(server_state, "LATEST", PRETENDED):
         trial = build(directory)
         world = trial.world
         decoded.watch(lambda: world.rules)
@@ -166,7 +169,7 @@ def _live(trial: Trial, plan: Sequence[Fault], drawn: Sequence[str], seconds: fl
         trial.world.note(f"scenario {name}")
         SCENARIOS[name](trial)
         trial.converge()
-    if trial.world.level() == levels.FIRST:
+    if trial.world.level() < PRETENDED:
         downgrade_at_the_last_moment(trial)
         trial.converge()
     trial.judge()

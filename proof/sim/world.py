@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from lab.old_zones import at_level
 from oned.model.tables import counters, levels
 from oned.model.tables.entry import Change
 from oned.model.zones import LOCAL_ZONE, Zone
@@ -43,6 +44,7 @@ class World:
         beside: another zone, whose time and network this one shares.
     """
 
+    first_level = levels.LATEST
     machine_type = Machine
     prefix = "server"
 
@@ -145,8 +147,8 @@ class World:
             server=members[0],
             now=1,
             token=self.token,
-            level=levels.FIRST,  # that it is raised is part of every run
         )
+        change = at_level(change, self.first_level)
         scratch = Reference(b"", 0)
         for statement in change.statements:
             scratch.rows(statement.sql, statement.parameters)
@@ -254,3 +256,9 @@ class World:
         """Stop all event loops."""
         for loop in self.loops:
             loop.bury()
+
+
+class OldWorld(World):
+    """A zone that begins at the first level, and is converted while the faults strike."""
+
+    first_level = levels.FIRST

@@ -205,7 +205,7 @@ def test_followers_that_lost_each_other_reconnect_at_once_when_the_leader_dies()
 
 IN_A_WORLD = """
 from oned.raft.timing import Options
-from oned.model.tables import levels
+from proof.sim.machine import PRETENDED
 from proof.sim.run import run_world
 from proof.sim.trial import Trial
 from proof.sim.world import World
@@ -245,7 +245,7 @@ def test_a_raised_level_is_known_while_all_servers_are_down() -> None:
     world.run(5)
     for machine in machines:
         machine.crash(power_lost=False)
-    assert world.level() > levels.FIRST
+    assert world.level() == PRETENDED
     """)
 
 

@@ -142,17 +142,6 @@ def is_written_by_the_next_leader(cloud: Cloud) -> None:
     assert cloud.current().vm().template.get("NOTE") == "late"
 
 
-def is_first_written_when_the_zone_has_the_level(cloud: Cloud) -> None:
-    cloud.home.files.remove(cloud.records()[0][0])
-    with patch.object(writer, "LEVEL", 1000):
-        cloud.fail_over()
-        cloud.perform("poweroff")
-        cloud.perform("resume")
-        assert not cloud.records()
-    cloud.world.run(writer.KEY_SECONDS + 1)
-    cloud.current()
-
-
 def follows_the_first_boot_when_many_vms_start(cloud: Cloud) -> None:
     with patch.object(writer, "FIRST_BOOTS", 1), patch.object(writer, "ROUND_SECONDS", 15):
         cloud.fail_over()

@@ -6,6 +6,8 @@ import os
 
 import pytest
 
+from oned.storage import server_state
+
 from lab.zonelab.machines import Site
 
 JUMP_SECONDS = 0.05
@@ -19,6 +21,13 @@ def site():
         pytest.skip("a network namespace needs root")
     with contextlib.closing(Site(["a", "b"])) as created:
         yield created
+
+
+@pytest.fixture
+def next_level(monkeypatch):
+    """Return the level after the latest, and let databases of that level be opened."""
+    monkeypatch.setattr(server_state, "LATEST", server_state.LATEST + 1)
+    return server_state.LATEST
 
 
 @pytest.fixture

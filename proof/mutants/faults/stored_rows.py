@@ -2,16 +2,16 @@
 
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 
-_DRAFT, _MIGRATIONS, _OPERATIONS, _LEASES, _INTERRUPTIONS = (
+_DRAFT, _OPERATIONS, _LEASES, _INTERRUPTIONS = (
     f"tests/oned/resources/{file}.py::test"
     for file in (
         "all_methods/test_draft",
-        "zone/test_data_migrations",
         "vms/lifecycle/test_operations",
         "networks/test_leases",
         "vms/lifecycle/test_interruptions",
     )
 )
+_MIGRATIONS = "tests/oned/conversion/test_data_migrations.py::test"
 _LIFECYCLE = "oned.resources.vms.lifecycle"
 
 MUTANTS = (

@@ -14,6 +14,7 @@ from oned.node import Node, Observers, Settings
 from oned.raft.timing import Options
 from oned.raft.types import Member
 from oned.resources.catalogue import LATEST
+from proof.sim.machine import PRETENDED
 from proof.sim.cloud import ceph, lvm
 from proof.sim.cloud.declarations import CEPH, MIXED, ON_SAN, SHARED
 from proof.sim.cloud.driver import SimDriver
@@ -124,5 +125,5 @@ class CloudWorld(World):
 
     @property
     def is_upgraded(self) -> bool:
-        """Whether all servers have the tables of VMs."""
-        return [node.store.state.level for _, node in self.nodes()] == [LATEST] * len(self.machines)
+        """Whether all servers have the last level, and so an open zone."""
+        return [node.store.state.level for _, node in self.nodes()] == [PRETENDED] * len(self.machines)

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 from oned.model.tables import levels
 from oned.raft.timing import Options
 from proof.sim.liveness import ELECTED, TIMEOUT
-from proof.sim.machine import Former
+from proof.sim.machine import PRETENDED, Former
 from proof.sim.situations import others
 
 if TYPE_CHECKING:
@@ -17,10 +17,10 @@ def downgrade_at_the_last_moment(trial: Trial) -> None:
     world = trial.world
     for machine, node in list(world.nodes()):
         machine.release = Options
-        if node.settings.latest_level == levels.FIRST:
+        if node.settings.latest_level < PRETENDED:
             machine.crash(power_lost=False)
             machine.start()
-    trial.wait(2 * ELECTED, lambda: world.level() > levels.FIRST, "an upgrade raises the level")
+    trial.wait(2 * ELECTED, lambda: world.level() == PRETENDED, "an upgrade raises the level")
     victim = others(trial, trial.leader())[0]
     victim.crash(power_lost=False)
     victim.release = Former

@@ -5,7 +5,8 @@ from dataclasses import replace
 import pyone
 import pytest
 
-from oned.model.tables.levels import LATEST
+from oned.model.tables.entry import Change
+from oned.model.tables.levels import FLOOR, LATEST, reached
 
 
 @pytest.fixture
@@ -28,6 +29,13 @@ async def test_a_level_that_is_held_is_the_reason(one):
     assert await one("zone.holdlevel", 0, True) == LATEST
     with pytest.raises(pyone.OneActionException, match="held, see 'onezone level"):
         await one("clusterpool.info")
+
+
+async def test_a_zone_below_the_floor_refuses_reads_and_writes(one, database):
+    database.apply(Change(reached(FLOOR - 1)))
+    for call in (("hostpool.info",), ("group.allocate", "new"), ("zone.level",)):
+        with pytest.raises(pyone.OneException, match="is being converted to level 8"):
+            await one(*call)
 
 
 async def test_hosts_through_the_api(one):

@@ -9,10 +9,14 @@ from oned.api.services import Services
 from oned.config.settings import DEFAULT_ENCRYPTED
 from oned.controller.data_migrations import DataMigrator
 from oned.controller.tasks import Tasks
-from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS
+from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS, DataMigration
 from oned.model.calls.draft import Draft
 from oned.model.tables.entry import Change
-from oned.resources.catalogue import DATA_MIGRATIONS
+from functools import partial
+from oned.controller import data_migrations as controller
+from oned.conversion import accounts
+from oned.model.accounts.users import User
+from oned.model.calls import data_migrations
 from oned.resources.documents import Document
 from oned.template import Template
 from oned.transactions.changes import Changes
@@ -20,6 +24,7 @@ from tests.oned.api.conftest import config, database
 
 __all__ = ["config", "database"]  # fixtures
 
+DATA_MIGRATIONS = {}
 COUNT = BATCH_ROWS + 8
 
 
@@ -31,11 +36,16 @@ def key(tmp_path):
 
 
 @pytest.fixture
-def changes(database, config, key):
+def changes(database, config, key, monkeypatch):
+    """Return the changes of an open zone that has begun two data migrations of the next level."""
+    monkeypatch.setattr(data_migrations, "DECLARED", DATA_MIGRATIONS)
+    monkeypatch.setattr(controller, "DATA_MIGRATIONS", DATA_MIGRATIONS)
+    for name, model in (("documents", Document), ("users", User)):
+        DataMigration(name, model.KIND.rows, partial(accounts.encrypt, model))
     template = Template.parse("PROVISION_BODY=top-secret")
     documents = [Document(oid=oid, name="d", type=0, template=template) for oid in range(COUNT)]
     database.apply(Change(tuple(each.insert() for each in documents)))
-    for name in ("document-secrets", "user-secrets"):
+    for name in DATA_MIGRATIONS:
         database.apply(Change((PROGRESS.insert(DATA_MIGRATIONS[name].start(database)),)))
     config = replace(config, encrypted_attributes=DEFAULT_ENCRYPTED)
     return Changes(Services(database, config, keys=[key]))
@@ -72,7 +82,7 @@ async def test_busy_rows_are_converted_and_lose_no_write(database, changes):
 async def test_a_missing_key_blocks_one_migration_until_a_leader_has_it(database, changes, key):
     hidden = key.rename(key.with_name("hidden"))
     tasks = lead(changes)
-    while PROGRESS.get(database, "user-secrets"):
+    while PROGRESS.get(database, "users"):
         await asyncio.sleep(0)
     tasks.cancel_all()
     await tasks.ended()

@@ -46,7 +46,6 @@ class Leader:
             sources=SimpleNamespace(now=self.loop.time),
             now=lambda: known.now,
             zone_disabled=False,
-            level=4,
         )
         self.logins, self.decisions, self.down = [], [], set()
         self.tasks = Tasks(lambda: 0)
@@ -121,7 +120,7 @@ def test_logins_for_monitoring_are_spread_evenly(leader, driver, seconds):
     assert gaps == pytest.approx(expected, abs=0.001)
 
 
-def test_an_inventory_is_compared_again_only_if_it_or_the_level_has_changed(leader, monkeypatch):
+def test_an_inventory_is_compared_again_only_if_it_has_changed(leader, monkeypatch):
     def compared_within(seconds):
         leader.decisions.clear()
         leader.wait(seconds)
@@ -130,8 +129,6 @@ def test_an_inventory_is_compared_again_only_if_it_or_the_level_has_changed(lead
     leader.add_hosts()
     leader.monitor()
     assert [compared_within(15), compared_within(30)] == [HOSTS, 0]
-    leader.services.level += 1
-    assert compared_within(30) == HOSTS
     monkeypatch.setattr(dummy, "INVENTORY", {**dummy.INVENTORY, "devices": []})
     assert compared_within(30) == HOSTS
 
@@ -158,8 +155,6 @@ def test_a_report_is_decided_again_only_if_a_row_that_it_rests_on_has_changed(le
     assert recorded_in_an_interval(leader) == [8]
     leader.known(ONEADMIN, "one.cluster.update", 0, TemplateArgument.parse("RESERVED_CPU=1"), 0)
     leader.versions["cluster_pool"] += 1
-    assert len(recorded_in_an_interval(leader)) == HOSTS
-    leader.services.level += 1
     assert len(recorded_in_an_interval(leader)) == HOSTS
 
 

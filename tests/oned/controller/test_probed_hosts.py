@@ -30,7 +30,6 @@ class Follower:
             database=SimpleNamespace(reader=known, table_version=lambda _: self.version),
             sources=SimpleNamespace(now=self.loop.time),
             turns=None,
-            level=LATEST,
             phase=Phase.ACTIVE,
         )
         self.loop.create_task(HostProbe(self.services, self, "own", lambda: self.peers).run())

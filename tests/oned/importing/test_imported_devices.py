@@ -134,16 +134,6 @@ def test_an_own_mtu_yields_to_the_neighbours_on_its_bridge(imported):
     assert nic_links.link(devices(zone)[0])["version"] < zone.decide(updates.version, 0)
 
 
-def test_a_lower_level_refuses_only_an_update_that_erases_an_own_value(imported, monkeypatch):
-    own = running(imported(cloud_with({"VLAN_ID": 77})))
-    inherited = running(imported(cloud_with({}, VLAN_ID=30)))
-    monkeypatch.setattr(Call, "has", lambda _call, level: level <= Level.FITNESS)
-    with pytest.raises(Failure, match="Keeping VLAN_ID in NIC 0 of VM 0"):
-        update(own, "OVS_FILTERING = YES")
-    update(inherited, "VLAN_ID = 31")
-    assert devices(inherited)[0]["VLAN_ID"] == "31"
-
-
 @pytest.mark.parametrize(
     ("nic", "network", "finding"),
     [

@@ -9,17 +9,17 @@ from tests.oned.node.zone_of_nodes import Zone, attributes, running_zone, until
 NAME = "server-2"
 
 
-async def test_copy_from_before_an_upgrade_is_refused(tmp_path):
+async def test_copy_from_before_an_upgrade_is_refused(tmp_path, next_level):
     drill = Zone(tmp_path / "drill")
     drill.former = {NAME}
-    async with running_zone(tmp_path, former={NAME, "server-0"}) as zone:
+    async with running_zone(tmp_path, former={NAME, "server-0"}, latest=next_level) as zone:
         drill.authority, zone.former = zone.authority, set()
         for name in (NAME, "server-0"):
             await zone.stop(name)
             shutil.copytree(tmp_path / name, drill.directory / name)
             await zone.start(name)
         nodes = zone.nodes.values()
-        await until(lambda: all(node.store.state.level > 1 for node in nodes))
+        await until(lambda: all(node.store.state.level == next_level for node in nodes))
         members = (await zone.leader()).configuration()
         with capture_logs() as events:
             copy = await drill.start(NAME)

@@ -31,7 +31,8 @@ class Zone:
     ``metrics`` has what was measured of each since it was started.
 
     They share one loop: what holds it up for an election timeout, here the shipped one, costs the
-    zone its leader. Those in ``former`` know no more than ``former_level``.
+    zone its leader. The zone begins at ``level``. Those in ``former`` know no higher one, and the
+    others know ``latest``.
     """
 
     def __init__(
@@ -41,12 +42,15 @@ class Zone:
         election_timeout: float = 1.0,
         former: Collection[str] = (),
         observers: Callable[[str], Observers] = lambda _name: Observers(),
+        level: int = LATEST,
+        latest: int = LATEST,
     ) -> None:
         self.directory = directory
         self.election_timeout = election_timeout
         self.retention = retention
         self.former = set(former)
-        self.former_level = FIRST
+        self.level = level
+        self.latest = latest
         self.observers = observers
         # The loop's clock and threads, which the fixture ``virtual_time`` controls.
         self.runtime = Runtime(
@@ -72,13 +76,16 @@ class Zone:
         if seed and not store.state.initialised:
             member = self.member(name, 0, voter=True, disk=store.state.disk)
             store.bootstrap(
-                at_level(bootstrap_change(
-                    oneadmin=("oneadmin", "secret"),
-                    serveradmin_password=uuid.uuid4().hex,
-                    zone_endpoint="http://localhost:2633/RPC2",
-                    server=member,
-                    now=int(time.time()),
-                ), self._latest_level(name)),
+                at_level(
+                    bootstrap_change(
+                        oneadmin=("oneadmin", "secret"),
+                        serveradmin_password=uuid.uuid4().hex,
+                        zone_endpoint="http://localhost:2633/RPC2",
+                        server=member,
+                        now=int(time.time()),
+                    ),
+                    self.level,
+                ),
                 zone_uuid=self.authority.zone_uuid,
                 server_id=ServerId(0),
                 configuration=Configuration((member,)),
@@ -118,7 +125,7 @@ class Zone:
         return node
 
     def _latest_level(self, name: str) -> int:
-        return self.former_level if name in self.former else LATEST
+        return self.level if name in self.former else self.latest
 
     async def stop(self, name: str, *, wipe: bool = False) -> None:
         node = self.nodes.pop(name)

@@ -23,8 +23,8 @@ LINEARIZABLE = {"X-One-Consistency": "linearizable"}
 class ZoneWithApi(Zone):
     """As ``Zone``; ``calls`` has the methods that each server answered."""
 
-    def __init__(self, directory: Path) -> None:
-        super().__init__(directory)
+    def __init__(self, directory: Path, **options) -> None:
+        super().__init__(directory, **options)
         self.api_ports: dict[str, int] = {}
         self.apis: dict[str, ApiServer] = {}
         self.calls: dict[str, list[tuple[str, str]]] = {}

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from lab.old_zones import at_level
 from lab.processes import free_ports
 from oned.cli.server import local_zone as shipped
 from oned.model.tables import attributes, levels
@@ -65,9 +66,8 @@ def test_a_lost_zone_of_a_held_level(copy, tmp_path, level, inactive):
         zone_endpoint=copy.endpoint,
         server=None,
         now=1,
-        level=level,
     )
-    held = content + Change(attributes.put(*levels.HELD))
+    held = at_level(content, level) + Change(attributes.put(*levels.HELD))
     store.bootstrap(held, zone_uuid="", server_id=ServerId(-1), configuration=Configuration(()))
     store.close()
     backup.write(tmp_path / "one.db", tmp_path / "zone.bck")

@@ -17,7 +17,7 @@ from oned.model.calls.failures import Failure
 from oned.model.pools.reference_sets import REFERENCES, Reference, ReferenceSet
 from oned.model.tables import rows, table
 from oned.model.tables.entry import Statement
-from oned.model.tables.levels import Level
+from oned.model.tables.levels import LATEST
 from oned.model.tables.table import Table, Write
 from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
 
@@ -32,7 +32,7 @@ class Seat(NamedTuple):
 @pytest.fixture
 def seats(known, monkeypatch):
     monkeypatch.setattr(table, "DECLARED", {})
-    declared = Table("seats", Seat, key=2, indexes=(("guest",),), level=Level.OPERATIONS)
+    declared = Table("seats", Seat, key=2, indexes=(("guest",),))
     known.rows("CREATE TABLE seats (room, number, guest, body, PRIMARY KEY (room, number))")
     known.write(map(declared.insert, [Seat(1, 1, 7), Seat(1, 2, 8), Seat(2, 1, 7)]))
     return declared
@@ -109,13 +109,14 @@ def test_a_removed_object_cannot_be_written_back(known):
     assert User.load(known, 1) is None
 
 
-def test_nothing_above_the_zones_level_is_written():
-    with closing(Known(level=3)) as old:
-        call = new_call(old, ONEADMIN)
-        with pytest.raises(Failure, match="Hotplug works once all servers"):
-            call.require(Level.OPERATIONS, "Hotplug")
-        with pytest.raises(AssertionError, match="no data_migrations yet"):
-            Draft(call).put(PROGRESS, Progress("x", "", 0, 1))
+def test_nothing_above_the_zones_level_is_written(known, monkeypatch):
+    monkeypatch.setattr(table, "DECLARED", {})
+    seats = Table("seats", Seat, level=LATEST + 1)
+    call = new_call(known, ONEADMIN)
+    with pytest.raises(Failure, match="Seating works once all servers"):
+        call.require(seats.level, "Seating")
+    with pytest.raises(AssertionError, match="no seats yet"):
+        Draft(call).put(seats, Seat(1, 1, 7))
 
 
 def test_unknown_elements_survive_a_write(known):

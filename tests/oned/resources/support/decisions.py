@@ -6,8 +6,8 @@ import weakref
 from contextlib import contextmanager
 from types import SimpleNamespace
 
-from oned.config import Config
 from lab.old_zones import at_level
+from oned.config import Config
 from oned.controller import converter
 from oned.conversion import gate, seeds
 from oned.model.access.callers import Caller
@@ -17,7 +17,7 @@ from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.observed import Observed
 from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, all_methods
-from oned.storage.bootstrap import bootstrap_change, raised
+from oned.storage.bootstrap import bootstrap_change
 from proof.sim.disk import empty_content
 
 METHODS = all_methods()
@@ -76,13 +76,16 @@ class Known:
     def _create(self, level) -> None:
         self._connection.deserialize(empty_content())
         self.write(
-            at_level(bootstrap_change(
-                oneadmin=("oneadmin", "pw"),
-                serveradmin_password="secret",
-                zone_endpoint="http://localhost:2633/RPC2",
-                server=None,
-                now=1_700_000_000,
-            ), level).statements
+            at_level(
+                bootstrap_change(
+                    oneadmin=("oneadmin", "pw"),
+                    serveradmin_password="secret",
+                    zone_endpoint="http://localhost:2633/RPC2",
+                    server=None,
+                    now=1_700_000_000,
+                ),
+                level,
+            ).statements
         )
 
     def write(self, statements) -> None:

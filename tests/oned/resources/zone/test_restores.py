@@ -311,7 +311,7 @@ def test_an_operation_that_has_gone_on_is_not_repeated(zone):
 
 def test_a_vm_from_before_records_is_not_ended_if_its_volumes_may_remain(zone):
     zone.deploy("", CEPH)
-    zone.known.write(levels.reached(levels.Level.FITNESS))
+    zone.known.write(levels.reached(levels.FLOOR - 2))
     zone.restore(zone.back_up())
     zone.known.write(levels.reached(levels.LATEST))
     assert zone.compare() == {0: "missing"}

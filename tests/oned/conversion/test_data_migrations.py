@@ -8,18 +8,25 @@ import pytest
 from oned.config.settings import DEFAULT_ENCRYPTED
 from oned.model.accounts.users import User
 from oned.model.calls import data_migrations
-from oned.model.calls.data_migrations import BATCH_CHARACTERS, BATCH_ROWS, PROGRESS
+from oned.model.calls.data_migrations import BATCH_CHARACTERS, BATCH_ROWS, PROGRESS, DataMigration
 from oned.model.calls.failures import Failure
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
-from oned.model.tables.levels import Level
+from oned.conversion.history import Level
+from oned.conversion.migrations import MIGRATIONS
 from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.documents import Document
 from oned.template import Template
 from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
 
-DOCUMENTS = DATA_MIGRATIONS["document-secrets"]
+DOCUMENTS = MIGRATIONS["document-secrets"]
 KEY = AttributeCipher("k" * 32)
+
+
+@pytest.fixture
+def known():
+    with closing(Known()) as zone:
+        yield zone
 
 
 @pytest.fixture(params=[Level.ACCOUNTS, Level.VMS])
@@ -54,8 +61,8 @@ def test_secrets_are_encrypted_and_read_as_before(old):
     with old.draft() as draft:
         draft.edit(User, 1).template.set("SSH_PASSPHRASE", "top-secret")
     before = answers()
-    assert not old.decide(DOCUMENTS.is_done)
     old.raise_level()
+    assert not old.decide(DOCUMENTS.is_done)
     assert in_clear_text(old) == 3
     old.migrate()
     assert in_clear_text(old) == 0
@@ -108,7 +115,7 @@ def with_step(old, monkeypatch):
     monkeypatch.setattr(data_migrations, "DECLARED", {})
     add_documents(old, 8)
     old.raise_level()
-    return lambda step: replace(DOCUMENTS, step=step)
+    return lambda step: DataMigration(DOCUMENTS.name, DOCUMENTS.table, step)
 
 
 def test_a_batch_that_writes_too_much_is_split(old, with_step):
