@@ -16,11 +16,9 @@ from oned.api.steps.request import Envelope
 from oned.config import Config, default_text, parse_config
 from oned.controller import converter
 from oned.controller.tasks import Tasks
-from oned.raft.types import Term
-from oned.transactions.changes import Changes
-from oned.model.tables import levels
 from oned.node import Node, Observers, Runtime, Settings
 from oned.raft.timing import Options
+from oned.raft.types import Term
 from oned.raft.writes import Write
 from oned.resources.catalogue import LATEST, all_methods
 from oned.server import database
@@ -28,6 +26,7 @@ from oned.storage import durability_note, export, snapshot
 from oned.storage.applying import Applied
 from oned.storage.mirror import Mirror
 from oned.storage.store import Store
+from oned.transactions.changes import Changes
 from proof.sim import probes
 from proof.sim.clock import Clock
 from proof.sim.disk import Disk, Engine

@@ -10,15 +10,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-
-from oned.model.tables import levels
-from proof.linearizability import Outcome
 from unittest.mock import patch
+
 from oned.storage import server_state
-from proof.sim.machine import PRETENDED
+from proof.linearizability import Outcome
 from proof.sim import decoded, faults, liveness
 from proof.sim.limits import set_limits
 from proof.sim.logs import configure_logs
+from proof.sim.machine import PRETENDED
 from proof.sim.rules import Broken, Violation
 from proof.sim.scenarios import SCENARIOS as OTHERS
 from proof.sim.scenarios.upgrades import downgrade_at_the_last_moment
@@ -98,7 +97,9 @@ def simulate(
         kept, drawn = [], [scenario]
     _, result = run_world(
         seed,
-        lambda directory: Trial((OldWorld if seed % 5 == 2 else World)(seed, servers, directory, tells=notes or verbose)),
+        lambda directory: Trial(
+            (OldWorld if seed % 5 == 2 else World)(seed, servers, directory, tells=notes or verbose)
+        ),
         lambda trial: _live(trial, kept, drawn, WARM_UP_SECONDS if scenario else HOSTILE_SECONDS),
         verbose=verbose,
     )

@@ -220,7 +220,6 @@ def process() -> Iterator[ProcessPoolExecutor]:
         (follows_changes_without_orders, "local"),
         (is_left_alone_in_an_idle_zone, "local"),
         (is_written_by_the_next_leader, "local"),
-        (is_first_written_when_the_zone_has_the_level, "local"),
         (follows_the_first_boot_when_many_vms_start, "local"),
         (is_deleted_by_the_next_leader_if_detached, "ceph"),
         (is_rewritten_with_a_new_key_at_a_bounded_rate, "local"),

@@ -6,9 +6,8 @@ import os
 
 import pytest
 
-from oned.storage import server_state
-
 from lab.zonelab.machines import Site
+from oned.storage import server_state
 
 JUMP_SECONDS = 0.05
 """The most that the clock advances before the sockets are polled again."""

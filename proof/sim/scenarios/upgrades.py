@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING
 
-from oned.model.tables import levels
 from oned.raft.timing import Options
 from proof.sim.liveness import ELECTED, TIMEOUT
 from proof.sim.machine import PRETENDED, Former

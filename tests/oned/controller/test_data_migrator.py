@@ -2,21 +2,21 @@
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
 from oned.api.services import Services
 from oned.config.settings import DEFAULT_ENCRYPTED
+from oned.controller import data_migrations as controller
 from oned.controller.data_migrations import DataMigrator
 from oned.controller.tasks import Tasks
-from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS, DataMigration
-from oned.model.calls.draft import Draft
-from oned.model.tables.entry import Change
-from functools import partial
-from oned.controller import data_migrations as controller
 from oned.conversion import accounts
 from oned.model.accounts.users import User
 from oned.model.calls import data_migrations
+from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS, DataMigration
+from oned.model.calls.draft import Draft
+from oned.model.tables.entry import Change
 from oned.resources.documents import Document
 from oned.template import Template
 from oned.transactions.changes import Changes
@@ -45,8 +45,8 @@ def changes(database, config, key, monkeypatch):
     template = Template.parse("PROVISION_BODY=top-secret")
     documents = [Document(oid=oid, name="d", type=0, template=template) for oid in range(COUNT)]
     database.apply(Change(tuple(each.insert() for each in documents)))
-    for name in DATA_MIGRATIONS:
-        database.apply(Change((PROGRESS.insert(DATA_MIGRATIONS[name].start(database)),)))
+    for migration in DATA_MIGRATIONS.values():
+        database.apply(Change((PROGRESS.insert(migration.start(database)),)))
     config = replace(config, encrypted_attributes=DEFAULT_ENCRYPTED)
     return Changes(Services(database, config, keys=[key]))
 

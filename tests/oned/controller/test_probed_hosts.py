@@ -9,7 +9,6 @@ import pytest
 from oned.controller.host_probe import HostProbe
 from oned.model.activation import Phase
 from oned.model.calls.template_argument import TemplateArgument
-from oned.resources.catalogue import LATEST
 from proof.sim.clock import Clock
 from proof.sim.loop import Agenda, Loop
 from tests.oned.resources.support.decisions import ONEADMIN, Known

@@ -100,7 +100,13 @@ async def test_each_leader_goes_on_where_the_last_one_has_ended(tmp_path):
             await zone.stop(leader.settings.name)
             await zone.start(leader.settings.name)
             leader = await zone.leader()
-        assert seen == ["group-references", "user-secrets", "group-secrets", "zone-secrets", "provider-tokens"]
+        assert seen == [
+            "group-references",
+            "user-secrets",
+            "group-secrets",
+            "zone-secrets",
+            "provider-tokens",
+        ]
         assert "<NAME>default</NAME>" in (await call(zone, "one.vdcpool.info"))[1]
         await until(lambda: all(content(it) == content(leader) for it in zone.nodes.values()))
 
@@ -153,7 +159,9 @@ async def test_the_leader_stores_nothing_else_and_says_why_a_batch_fails(tmp_pat
 
     async with old_zone(tmp_path, Level.SHARED_FAULTS) as zone:
         broken = "UPDATE group_pool SET body = '<GROUP' WHERE oid = 1"
-        await store(zone, PROGRESS.insert(Progress("group-references", "", 0, 2)), Statement(broken, ()))
+        await store(
+            zone, PROGRESS.insert(Progress("group-references", "", 0, 2)), Statement(broken, ())
+        )
         await upgrade(zone, *SERVERS)
         changes = await changes_of_leader(zone)
         with pytest.raises(Exception, match=r"."):

@@ -6,14 +6,14 @@ from dataclasses import replace
 import pytest
 
 from oned.config.settings import DEFAULT_ENCRYPTED
+from oned.conversion.history import Level
+from oned.conversion.migrations import MIGRATIONS
 from oned.model.accounts.users import User
 from oned.model.calls import data_migrations
 from oned.model.calls.data_migrations import BATCH_CHARACTERS, BATCH_ROWS, PROGRESS, DataMigration
 from oned.model.calls.failures import Failure
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
-from oned.conversion.history import Level
-from oned.conversion.migrations import MIGRATIONS
 from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.documents import Document
 from oned.template import Template

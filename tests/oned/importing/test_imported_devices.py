@@ -13,10 +13,7 @@ from lxml import etree
 
 from lab.opennebula import Database
 from oned.importing.steps import vm_devices
-from oned.model.calls.call import Call
-from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.levels import Level
 from oned.resources.networks import updates
 from oned.resources.reactions import results
 from oned.resources.vms.model import Vm

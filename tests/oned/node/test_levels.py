@@ -8,16 +8,15 @@ import aiohttp
 import pytest
 from structlog.testing import capture_logs
 
-from oned.model.access.rules import Rules
 from oned.model.calls import data_migrations
 from oned.model.calls.data_migrations import PROGRESS, DataMigration
-from oned.storage import bootstrap
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Change
 from oned.node import Node
 from oned.node.levels import Levels
 from oned.resources.catalogue import LATEST
 from oned.resources.clusters import Cluster
+from oned.storage import bootstrap
 from oned.storage.store import Store
 from tests.oned.node.zone_of_nodes import running_zone, until
 from tests.oned.node.zone_with_api import Client, ZoneWithApi

@@ -11,7 +11,6 @@ from pathlib import Path
 from lab.old_zones import at_level
 from lab.processes import free_ports
 from oned.model.tables.entry import Change, Statement
-from oned.model.tables.levels import FIRST
 from oned.net import pki
 from oned.node import Metrics, Node, Runtime, Settings
 from oned.node.settings import Observers
@@ -42,6 +41,7 @@ class Zone:
         election_timeout: float = 1.0,
         former: Collection[str] = (),
         observers: Callable[[str], Observers] = lambda _name: Observers(),
+        *,
         level: int = LATEST,
         latest: int = LATEST,
     ) -> None:

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from oned.config.oidc import OidcSettings
+from oned.conversion.history import Level
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import NEVER, NO_EGID, Factor, LoginToken, User
 from oned.model.calls.failures import Failure
-from oned.conversion.history import Level
 from oned.resources.accounts import suspensions
 from oned.resources.vms import callers
 from tests.oned.resources.support.decisions import ONEADMIN, Known

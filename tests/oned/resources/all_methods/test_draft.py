@@ -2,7 +2,6 @@
 
 import itertools
 import re
-from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import NamedTuple
@@ -11,7 +10,6 @@ import pytest
 
 import oned
 from oned.model.accounts.users import User
-from oned.model.calls.data_migrations import PROGRESS, Progress
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.pools.reference_sets import REFERENCES, Reference, ReferenceSet
@@ -19,7 +17,7 @@ from oned.model.tables import rows, table
 from oned.model.tables.entry import Statement
 from oned.model.tables.levels import LATEST
 from oned.model.tables.table import Table, Write
-from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ONEADMIN, new_call
 
 
 class Seat(NamedTuple):
