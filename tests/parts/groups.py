@@ -21,7 +21,7 @@ INPUT_GROUPS = {
         """api/ transactions/ model/ template/ base/constants.py base/errors.py base/printable.py
         base/advice.py"""
     ),
-    "resources": _oned("resources/ fsck/"),
+    "resources": _oned("resources/ conversion/ fsck/"),
     "vms": _oned("resources/vms/ resources/hosts/ controller/"),
     "domain": _oned(
         "resources/vms/domain/ resources/vms/machine/ resources/vms/contextualization/"
@@ -87,7 +87,7 @@ INPUT_GROUPS = {
         "tests/oned/resources/vms/scheduler/test_cluster_plans.py",
         "tests/oned/resources/vms/scheduler/test_vm_groups.py",
         "tests/oned/resources/vms/test_schedules.py",
-        "tests/oned/resources/zone/test_data_migrations.py",
+        "tests/oned/conversion/test_data_migrations.py",
         "tests/oned/resources/zone/test_silent_hosts.py",
         "tests/oned/transactions/test_decisions_under_way.py",
     ),

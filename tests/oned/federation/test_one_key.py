@@ -2,20 +2,23 @@
 
 import asyncio
 import re
+from unittest.mock import patch
 
 import pytest
 from lxml import etree
 
+from oned.conversion import seeds
 from oned.model.pools.encryption import AttributeCipher
-from oned.model.tables.levels import Level
+from oned.model.tables import levels
+from oned.model.tables.entry import Change
 from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.federation import keys
 from oned.resources.zone import one_key
-from oned.storage import bootstrap
+from oned.resources.zone.credentials import reencryption
 from oned.storage.credentials import _Cipher
 from oned.storage.inspection import Frozen
 from tests.oned.federation.rejoining import VM, join, token_for
-from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario, set_level
+from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario
 from tests.oned.federation.world import Refused
 
 NEW = "n" * 32
@@ -125,11 +128,12 @@ async def test_the_former_key_opens_nothing_that_is_stored(world, number):
 async def test_a_key_that_was_replaced_before_the_upgrade_is_retired_by_it(world):
     zone = world.add()
     await zone("market.allocate", MARKET)
-    set_level(zone, Level.SHARED_FAULTS)
-    await adopt(zone, old := put_key(zone))
+    with patch.object(reencryption, "begin"):  # as release 0.6 did
+        await adopt(zone, old := put_key(zone))
     assert not zone.rows("SELECT name FROM data_migrations")
     assert opened_by(zone, old) == {"marketplace_pool"}
-    zone.database.apply(bootstrap.raised(zone.database, Level.MAINTENANCE, zone.config))
+    zone.database.apply(Change(levels.reached(levels.FLOOR - 1)))
+    zone.database.apply(seeds.raised(zone.database, zone.config))
     await wait_for_migrations(zone)
     assert opened_by(zone, old) == set()
 

@@ -44,7 +44,6 @@ def _read_servers(body: xml.Body) -> dict[int, dict[str, str]]:
 
 KIND = Kind(
     type=ObjectType.ZONE,
-    level=1,
     root="ZONE",
     elements=(
         *(ID, NAME, number("state"), TEMPLATE),

@@ -68,6 +68,6 @@ def all_methods() -> Registry:
     registry = Registry()
     for module in _MODULES:
         kinds = [model.KIND for model in MODELS if _is_in(model, module.__name__)]
-        with registry.since(max((kind.level for kind in kinds), default=1)):
+        with registry.since(max((kind.level for kind in kinds), default=levels.FLOOR)):
             module.register(registry)
     return registry

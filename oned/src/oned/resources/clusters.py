@@ -18,7 +18,6 @@ from oned.model.common.resource import Resource, system_stays
 from oned.model.pools.elements import ID, NAME, TEMPLATE, references
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
-from oned.model.tables.levels import Level
 from oned.resources.settings import cluster_plans, ha_settings, host_settings
 from oned.resources.settings.vm_settings import defaults
 from oned.template import Template
@@ -49,7 +48,6 @@ class Cluster(PoolObject):
         taken_by="CLUSTER",
         last_id=99,
         last_counts=True,
-        level=Level.HOSTS,
         shared=False,
     )
 

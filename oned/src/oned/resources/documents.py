@@ -23,7 +23,6 @@ from oned.template.schema import Schema
 
 KIND = Kind(
     type=ObjectType.DOCUMENT,
-    level=1,
     root="DOCUMENT",
     elements=(ID, *OWNER, NAME, number("type", column=True), PERMISSIONS, LOCK, TEMPLATE),
     has_sizes=True,

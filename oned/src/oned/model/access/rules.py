@@ -10,7 +10,6 @@ from oned.model.access.acl import ALL, CLUSTER, GROUP, ID, INDIVIDUAL, KINDS, Ob
 from oned.model.access.callers import Caller
 from oned.model.access.permissions import Right
 from oned.model.tables.entry import Reader, Statement
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 
@@ -25,9 +24,7 @@ class RuleRow(NamedTuple):
 
 
 TABLE = "acl"
-ROWS = Table(
-    TABLE, RuleRow, level=Level.ACCOUNTS, unique={"acl_rule": RuleRow._fields[1:]}, shared=True
-)
+ROWS = Table(TABLE, RuleRow, unique={"acl_rule": RuleRow._fields[1:]}, shared=True)
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,6 @@ from typing import NamedTuple
 from oned.model.accounts import groups, users
 from oned.model.accounts.users import User
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 ACCOUNT = "account"
@@ -86,7 +85,6 @@ DENIALS = Table(
     Denial,
     key=2,
     indexes=(("author",), ("subject",)),
-    level=Level.FITNESS,
     shared=False,
 )
 

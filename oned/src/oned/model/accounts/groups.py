@@ -12,7 +12,6 @@ from oned.model.pools.reference_sets import ReferenceSet
 
 KIND = Kind(
     type=ObjectType.GROUP,
-    level=1,
     root="GROUP",
     elements=(ID, NAME, TEMPLATE, references("users"), ids("admins")),
     same=(("gid", "oid"), ("gname", "name")),

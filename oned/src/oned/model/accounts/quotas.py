@@ -16,7 +16,6 @@ from oned.model.pools import xml
 from oned.model.tables import attributes
 from oned.model.tables.attached import Attached, OfGroup, OfUser
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.template import Template, Vector, types
 from oned.template.schema import InvalidAttribute, Repeated, Schema, refusal
 
@@ -404,9 +403,5 @@ def wrapped(oid: int, content: str) -> str:
     return f"<QUOTAS><ID>{oid}</ID>{content}</QUOTAS>"
 
 
-USERS = Holder(
-    Attached("user_quotas", OfUser, level=Level.ACCOUNTS, shared=False), "DEFAULT_USER_QUOTAS"
-)
-GROUPS = Holder(
-    Attached("group_quotas", OfGroup, level=Level.ACCOUNTS, shared=False), "DEFAULT_GROUP_QUOTAS"
-)
+USERS = Holder(Attached("user_quotas", OfUser, shared=False), "DEFAULT_USER_QUOTAS")
+GROUPS = Holder(Attached("group_quotas", OfGroup, shared=False), "DEFAULT_GROUP_QUOTAS")

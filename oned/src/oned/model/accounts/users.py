@@ -98,7 +98,6 @@ def _read_factor(body: xml.Body) -> Factor:
 
 KIND = Kind(
     type=ObjectType.USER,
-    level=1,
     root="USER",
     elements=(
         ID,

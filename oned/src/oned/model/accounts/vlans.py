@@ -6,11 +6,10 @@ from collections.abc import Iterable
 from oned.model.pools import xml
 from oned.model.tables.attached import Attached, OfGroup
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.template import Template, Vector, types
 from oned.template.schema import Repeated, Schema
 
-RULES = Attached("group_vlans", OfGroup, level=Level.HOSTS, shared=False)
+RULES = Attached("group_vlans", OfGroup, shared=False)
 
 SPANS_MAX = 4096
 """IDs and ranges in the rules of one group. A member's new network is compared with each."""

@@ -17,7 +17,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.tasks import Handle
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader, Statement
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 NOBODY = -1
@@ -98,8 +97,8 @@ class Sender(NamedTuple):
     batch: str
 
 
-RECORDS = Table("audit_records", Record, level=Level.FITNESS, shared=False)
-SENDERS = Table("audit_senders", Sender, level=Level.FITNESS, shared=False)
+RECORDS = Table("audit_records", Record, shared=False)
+SENDERS = Table("audit_senders", Sender, shared=False)
 
 Subject = tuple[str, int, int]
 """An object's type, its ID and its owner. One that changes hands is listed with both owners."""

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
+from oned.model.tables.levels import FLOOR
 
 type Handler = Callable[..., Any]
 """``def handler(call, *parameters)``; parameters come typed and complete.
@@ -143,7 +144,7 @@ class Method:
             linearizable=False,
             when_disabled=True,
             rights=(),
-            level=1,
+            level=FLOOR,
             help="",
         )
 
@@ -257,7 +258,7 @@ class Registry:
 
     def __init__(self) -> None:
         self._methods: dict[str, Method] = {}
-        self._level = 1
+        self._level = FLOOR
 
     @contextmanager
     def since(self, level: int) -> Iterator[None]:

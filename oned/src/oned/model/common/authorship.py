@@ -17,7 +17,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized
 from oned.model.common import acting, restrictions
 from oned.model.pools.objects import PoolObject
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.template import Template, Value
 from oned.template.types import bare, is_off
@@ -32,7 +31,7 @@ class Author(NamedTuple):
     is_admin: int
 
 
-AUTHORS = Table("text_authors", Author, key=2, level=Level.SAFEGUARDS, shared=True)
+AUTHORS = Table("text_authors", Author, key=2, shared=True)
 
 
 def is_of_administrators(found: PoolObject) -> bool:

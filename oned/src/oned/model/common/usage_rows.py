@@ -14,7 +14,6 @@ from typing import NamedTuple
 from oned.model.accounts.quotas import Holder, Quotas
 from oned.model.calls.draft import Draft
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 METRICS = {"IMAGE": "RVMS", "NETWORK": "LEASES"}
@@ -31,7 +30,7 @@ class Used(NamedTuple):
     amount: int
 
 
-USAGE = Table("quota_usage", Used, key=4, level=Level.OPERATIONS, shared=False)
+USAGE = Table("quota_usage", Used, key=4, shared=False)
 
 _SHOWN = 100
 """The characters of XML that a row becomes."""

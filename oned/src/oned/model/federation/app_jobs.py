@@ -6,7 +6,6 @@ belongs to carries it out.
 
 from typing import NamedTuple
 
-from oned.model.federation.membership import LEVEL
 from oned.model.tables.table import Table
 
 
@@ -44,5 +43,5 @@ DONE = "done"
 FAILED = "failed"
 DETAIL_MAX = 2048
 
-JOBS = Table("federation_app_jobs", Job, level=LEVEL, shared=True)
-PROGRESS = Table("federation_app_progress", Progress, level=LEVEL, shared=False)
+JOBS = Table("federation_app_jobs", Job, shared=True)
+PROGRESS = Table("federation_app_progress", Progress, shared=False)

@@ -14,7 +14,7 @@ import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
 from oned.model.federation import membership
-from oned.model.federation.membership import LEVEL, Epoch
+from oned.model.federation.membership import Epoch
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader, Row, Statement
 from oned.model.tables.table import Table
@@ -72,7 +72,7 @@ class Stored(NamedTuple):
     body: str
 
 
-LOG = Table("federation_log", Stored, level=LEVEL, shared=False)
+LOG = Table("federation_log", Stored, shared=False)
 
 _COLUMNS = "SELECT sequence, hash, total FROM federation_log"
 _HEAD = rows.search(LOG.name, f"{_COLUMNS} ORDER BY sequence DESC LIMIT 1")

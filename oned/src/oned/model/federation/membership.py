@@ -23,9 +23,6 @@ from oned.model.zones import LOCAL_ZONE
 NAME = "ONED_FEDERATION"
 """The row of ``system_attributes``. A zone that was never in a federation has none."""
 
-LEVEL = Level.SAFEGUARDS
-"""The zone level that federation needs."""
-
 FIRST_LEVEL = 1
 """The federation level of an epoch or a message that names none."""
 
@@ -77,7 +74,7 @@ class MemberZone(NamedTuple):
     level: int = FEDERATION_LEVEL
 
 
-MEMBERS = Table("federation_members", MemberZone, level=LEVEL, shared=True)
+MEMBERS = Table("federation_members", MemberZone, shared=True)
 
 
 class Invitation(NamedTuple):
@@ -88,7 +85,7 @@ class Invitation(NamedTuple):
     expires: int
 
 
-INVITATIONS = Table("federation_invitations", Invitation, level=LEVEL, shared=False)
+INVITATIONS = Table("federation_invitations", Invitation, shared=False)
 
 
 class Epoch(Struct, frozen=True, kw_only=True):

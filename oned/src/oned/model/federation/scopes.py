@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from oned.model.access.acl import ALL, INDIVIDUAL, ObjectType, Rule
-from oned.model.federation.membership import LEVEL, Membership
+from oned.model.federation.membership import Membership
 from oned.model.tables.table import Table
 
 SHARED = frozenset(
@@ -23,7 +23,7 @@ class Deleted(NamedTuple):
     oid: int
 
 
-CLEANUPS = Table("federation_cleanups", Deleted, key=2, level=LEVEL, shared=False)
+CLEANUPS = Table("federation_cleanups", Deleted, key=2, shared=False)
 
 
 def rules_naming(rules: Iterable[Rule], zone: Membership, kind: ObjectType, oid: int) -> list[Rule]:

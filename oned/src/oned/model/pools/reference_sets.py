@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 
@@ -25,7 +24,7 @@ class Reference(NamedTuple):
     member_id: int
 
 
-REFERENCES = Table("object_references", Reference, key=3, level=Level.OPERATIONS, shared=True)
+REFERENCES = Table("object_references", Reference, key=3, shared=True)
 
 _OF_OWNER = "SELECT member_id FROM object_references WHERE relation = ? AND owner_id = ?"
 _ALL = REFERENCES.query(_OF_OWNER, prefix=2)

@@ -15,7 +15,7 @@ class Attribute(NamedTuple):
 
 
 TABLE = "system_attributes"
-ROWS = Table(TABLE, Attribute, level=1, shared=True)
+ROWS = Table(TABLE, Attribute, shared=True)
 
 
 def read(reader: Reader, name: str) -> str | None:

@@ -9,7 +9,7 @@ ZONE_SERVER = "zone_server"
 
 OID_MAX = 0x7FFF_FFFF
 
-ROWS = Layout("pool_control", ("tablename", "last_oid"), key=1, lookups=(), level=1, shared=True)
+ROWS = Layout("pool_control", ("tablename", "last_oid"), key=1, lookups=(), shared=True)
 
 _RAISE = rows.loose(
     "pool_control", "UPDATE pool_control SET last_oid = ? WHERE tablename = ? AND last_oid < ?"

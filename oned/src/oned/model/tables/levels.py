@@ -4,6 +4,9 @@ A level covers tables, XML elements, states, actions, and the kinds of operation
 server creates the tables of a new level empty. The leader raises the level with one log entry, once
 all members support it. Until then it writes only the formats of the present level, and refuses
 calls that need more, so an upgrade can be rolled back.
+
+A zone below the *floor* serves nothing until ``oned.conversion`` has raised it. So no feature asks
+for the floor, or for a lower level.
 """
 
 import re
@@ -18,27 +21,17 @@ from oned.model.tables.entry import Reader, Statement
 
 
 class Level(IntEnum):
-    """All levels. A released one never changes: a new stored format needs the next."""
+    """The levels from the floor on.
 
-    ACCOUNTS = 1
-    """Users, groups, ACL rules, zones and documents."""
-    HOSTS = 2
-    """Hosts, clusters and VLAN rules."""
-    VMS = 3
-    """VMs, templates, images, datastores, networks and orders."""
-    OPERATIONS = 4
-    """Operations, placements, leases and references as rows; data migrations."""
-    SAFEGUARDS = 5
-    """The identity of devices, the authors of templates, VMs' UUIDs, federation and standbys."""
-    FITNESS = 6
-    """A kept leader, a confirmed clock, forgotten guests, revocations, guests' machine types."""
-    SHARED_FAULTS = 7
-    """Backups' failures and deadlines, leaps of clocks, VM records, orders' data, and reverts."""
+    A released one never changes: a new stored format needs the next.
+    """
+
     MAINTENANCE = 8
     """Trusted SSH host keys, the maintenance of hosts, and moves between kinds of datastores."""
 
 
-FIRST = min(Level).value
+FIRST = 1
+"""The level of a database, a Raft configuration or a peer that names none."""
 FLOOR = constants.FLOOR
 LATEST = max(Level).value
 

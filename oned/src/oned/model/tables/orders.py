@@ -11,11 +11,10 @@ import msgspec
 from oned.agent.protocol import Order
 from oned.model.tables.attributes import Attribute
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 TABLE = "open_orders"
-ROWS = Table(TABLE, Attribute, level=Level.VMS, shared=False)
+ROWS = Table(TABLE, Attribute, shared=False)
 
 SSH = "ssh"
 DUMMY = "dummy"

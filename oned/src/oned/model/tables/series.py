@@ -3,7 +3,6 @@
 from typing import NamedTuple
 
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 _NUMBERS = 2**32
@@ -31,7 +30,7 @@ class Series:
     def __init__(self, table: str, *, has_counter: bool = False) -> None:
         """Declare the table ``table``. With ``has_counter``, it also gets an ID counter."""
         self.table = table
-        self.rows = Table(table, Piece, level=Level.VMS, has_counter=has_counter, shared=False)
+        self.rows = Table(table, Piece, has_counter=has_counter, shared=False)
 
     def row(self, oid: int, number: int, body: str) -> Piece:
         """Build the row that stores the XML ``body`` as entry ``number`` of VM ``oid``."""

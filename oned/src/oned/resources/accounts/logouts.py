@@ -13,7 +13,6 @@ from oned.model.calls.draft import DELETED, Draft
 from oned.model.calls.failures import unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, string
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 LOGIN_ID = r"[0-9]{10}-[0-9a-f]{16}"
@@ -31,7 +30,7 @@ class Logouts(NamedTuple):
     body: str = ""
 
 
-LOGOUTS = Table("user_logouts", Logouts, level=Level.OPERATIONS, shared=False)
+LOGOUTS = Table("user_logouts", Logouts, shared=False)
 
 
 def register(registry: Registry) -> None:

@@ -18,7 +18,6 @@ from oned.model.calls.draft import DELETED, Draft
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.model.calls.registry import Method
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.template import types
 
@@ -44,7 +43,7 @@ class Receipts(NamedTuple):
     body: str = "{}"
 
 
-RECEIPTS = Table("user_receipts", Receipts, level=Level.SAFEGUARDS, shared=False)
+RECEIPTS = Table("user_receipts", Receipts, shared=False)
 
 
 class AlreadyDone(Exception):

@@ -19,7 +19,6 @@ from oned.model.calls.draft import DELETED, Draft, save
 from oned.model.calls.failures import action_error, unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import restrictions, verbs
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.accounts import credential_rules
 from oned.template import Template, Vector
@@ -79,7 +78,7 @@ class Attempts(NamedTuple):
         return max(self.wrong_at + pause - now, 0)
 
 
-ATTEMPTS = Table("user_codes", Attempts, level=Level.FITNESS, shared=False)
+ATTEMPTS = Table("user_codes", Attempts, shared=False)
 
 
 def register(registry: Registry) -> None:

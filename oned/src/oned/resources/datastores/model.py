@@ -21,7 +21,6 @@ from oned.model.pools.elements import (
 from oned.model.pools.objects import Kind
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import orders
-from oned.model.tables.levels import Level
 from oned.resources.clusters import Member
 from oned.resources.datastores.backends import BY_TM_MAD, LOCAL, Backend
 from oned.template import types
@@ -63,7 +62,6 @@ class Datastore(Member):
         taken_by="DATASTORE",
         last_id=99,
         last_counts=True,
-        level=Level.VMS,
         shared=False,
     )
 

@@ -100,9 +100,7 @@ class LostWrite(NamedTuple):
     objects: str
 
 
-LOST_WRITES = Table(
-    "federation_lost_writes", LostWrite, key=2, level=membership.LEVEL, shared=False
-)
+LOST_WRITES = Table("federation_lost_writes", LostWrite, key=2, shared=False)
 
 
 def report(draft: Draft, branch: Branch, dropped: Sequence[Record], in_common: int) -> None:

@@ -9,7 +9,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common.lists import Parts
 from oned.model.pools import xml
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hooks.model import Hook
 from oned.resources.hooks.queue import QUEUE, Job, Queued
@@ -44,7 +43,7 @@ class Record(NamedTuple):
         )
 
 
-LOG = Table("hook_log", Record, level=Level.OPERATIONS, key=2, shared=False)
+LOG = Table("hook_log", Record, key=2, shared=False)
 
 _EXECUTIONS = LOG.query("SELECT execution FROM hook_log WHERE hook = ? ORDER BY 1", prefix=1)
 

@@ -7,7 +7,6 @@ from oned.model.access.acl import ObjectType
 from oned.model.common import checks
 from oned.model.pools.elements import ID, LOCK, NAME, TEMPLATE, text
 from oned.model.pools.objects import Kind, PoolObject
-from oned.model.tables.levels import Level
 
 API = "api"
 STATE = "state"
@@ -22,7 +21,6 @@ class Hook(PoolObject):
         root="HOOK",
         elements=(ID, NAME, text("type"), LOCK, TEMPLATE),
         taken_by="Hook",
-        level=Level.OPERATIONS,
         shared=False,
     )
 

@@ -13,7 +13,6 @@ from typing import NamedTuple, Self
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables.entry import Reader, Statement
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hooks import bodies, state_events
 from oned.resources.hooks.call_events import CallEvent
@@ -61,7 +60,6 @@ class Queued(NamedTuple):
 QUEUE = Table(
     "hook_queue",
     Queued,
-    level=Level.OPERATIONS,
     indexes=(("hook",),),
     has_counter=True,
     shared=False,

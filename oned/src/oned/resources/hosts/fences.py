@@ -15,7 +15,6 @@ from msgspec import Struct, field
 
 from oned.model.calls.draft import Draft
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hosts.model import ERROR, MONITORED, Host
 
@@ -110,7 +109,7 @@ class _Row(NamedTuple):
     body: str
 
 
-FENCES = Table("host_fences", _Row, level=Level.OPERATIONS, shared=False)
+FENCES = Table("host_fences", _Row, shared=False)
 
 
 def parse(body: str) -> Fence:

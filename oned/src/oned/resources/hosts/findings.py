@@ -12,7 +12,6 @@ from msgspec import Struct
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.pools import xml
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.tables.table import Table
 from oned.resources.hosts.model import Host
@@ -45,7 +44,7 @@ class _Row(NamedTuple):
     body: str
 
 
-FINDINGS = Table("host_findings", _Row, level=Level.SAFEGUARDS, shared=False)
+FINDINGS = Table("host_findings", _Row, shared=False)
 
 
 def load(call: Call, oid: int) -> Findings:

@@ -15,7 +15,6 @@ import msgspec
 from oned.agent.protocol.inventory import DEVICES_MAX, Device, Inventory, Node
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hosts.model import Host
 from oned.resources.settings.dedication_settings import Settings, short_address
@@ -40,8 +39,8 @@ class BookingRow(NamedTuple):
     body: str
 
 
-INVENTORIES = Table("host_inventories", InventoryRow, level=Level.OPERATIONS, shared=False)
-BOOKINGS = Table("host_bookings", BookingRow, key=2, level=Level.OPERATIONS, shared=False)
+INVENTORIES = Table("host_inventories", InventoryRow, shared=False)
+BOOKINGS = Table("host_bookings", BookingRow, key=2, shared=False)
 
 
 class Cell(msgspec.Struct, frozen=True):

@@ -13,7 +13,6 @@ from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.tasks import Status, Subject
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hosts.model import Host
 
@@ -66,10 +65,8 @@ class Mover(NamedTuple):
     reason: str = ""
 
 
-MAINTENANCES = Table("host_maintenances", Maintenance, level=Level.MAINTENANCE, shared=False)
-MOVERS = Table(
-    "maintenance_vms", Mover, key=2, indexes=(("vm",),), level=Level.MAINTENANCE, shared=False
-)
+MAINTENANCES = Table("host_maintenances", Maintenance, shared=False)
+MOVERS = Table("maintenance_vms", Mover, key=2, indexes=(("vm",),), shared=False)
 
 
 def load(call: Call, host_id: int) -> Maintenance | None:

@@ -6,7 +6,6 @@ from typing import NamedTuple
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hosts.model import Host
 
@@ -33,9 +32,9 @@ class Addresses(NamedTuple):
     body: str
 
 
-ADDRESSES = Table("host_addresses", Addresses, level=Level.OPERATIONS, shared=False)
-LEFTOVERS = Table("host_leftovers", Leftover, key=2, level=Level.OPERATIONS, shared=False)
-BOOTS = Table("host_boots", Boot, level=Level.OPERATIONS, shared=False)
+ADDRESSES = Table("host_addresses", Addresses, shared=False)
+LEFTOVERS = Table("host_leftovers", Leftover, key=2, shared=False)
+BOOTS = Table("host_boots", Boot, shared=False)
 
 ADDRESSES_MAX = 256
 

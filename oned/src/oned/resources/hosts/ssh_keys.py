@@ -10,7 +10,6 @@ from hashlib import sha256
 from typing import NamedTuple
 
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 KEYS_MAX = 10_000
@@ -32,7 +31,7 @@ class HostKey(NamedTuple):
     body: str
 
 
-HOST_KEYS = Table("host_keys", HostKey, level=Level.MAINTENANCE, shared=False)
+HOST_KEYS = Table("host_keys", HostKey, shared=False)
 
 
 def read_all(reader: Reader) -> dict[str, str]:

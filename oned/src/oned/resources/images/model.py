@@ -31,7 +31,6 @@ from oned.model.pools.elements import (
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.pools.paths import BodyFields
 from oned.model.pools.reference_sets import ReferenceSet
-from oned.model.tables.levels import Level
 from oned.resources.datastores import backends, unverified
 from oned.resources.images import attributes, urls
 from oned.resources.images.increments import DISK_IDS, INCREMENTS, Increment
@@ -123,7 +122,6 @@ class Image(PoolObject):
         found_by=SOURCE_END.format("body"),
         taken_by="IMAGE",
         per_owner=True,
-        level=Level.VMS,
         shared=False,
     )
 

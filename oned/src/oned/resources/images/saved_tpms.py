@@ -6,7 +6,6 @@ It is in no XML. ``oned.resources.vms.storage.initial_tpm`` decides which VM get
 from typing import NamedTuple
 
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 
@@ -34,7 +33,6 @@ class SavedTpm(NamedTuple):
 TPMS = Table(
     "image_tpms",
     SavedTpm,
-    level=Level.SHARED_FAULTS,
     shared=False,
     indexes=(("restored_image",), ("holder",)),
 )

@@ -9,7 +9,6 @@ from typing import NamedTuple
 from oned.agent.protocol.uefi_variables import PACKED_MAX
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 
@@ -26,7 +25,7 @@ class SavedVariables(NamedTuple):
     packed: str
 
 
-VARIABLES = Table("image_variables", SavedVariables, level=Level.SHARED_FAULTS, shared=False)
+VARIABLES = Table("image_variables", SavedVariables, shared=False)
 
 
 def load(call: Call, image_id: int) -> SavedVariables | None:

@@ -21,7 +21,6 @@ from oned.model.pools.elements import (
 )
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
-from oned.model.tables.levels import Level
 from oned.template import Template
 
 ENABLED = 0
@@ -74,7 +73,6 @@ class Marketplace(PoolObject):
         taken_by="MARKETPLACE",
         last_id=99,
         last_counts=True,
-        level=Level.OPERATIONS,
         shared=True,
     )
 
@@ -144,7 +142,6 @@ class App(PoolObject):
         ),
         taken_by="MARKETPLACEAPP",
         per_owner=True,
-        level=Level.OPERATIONS,
         shared=True,
     )
 

@@ -11,7 +11,6 @@ from typing import NamedTuple
 from oned.model import activation
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.networks import updates
 from oned.resources.networks.model import Network
@@ -27,7 +26,7 @@ class FirstLinks(NamedTuple):
     body: str
 
 
-ROWS = Table("network_first_links", FirstLinks, level=Level.SHARED_FAULTS, shared=False)
+ROWS = Table("network_first_links", FirstLinks, shared=False)
 
 
 def record(draft: Draft, network: Network, links: Mapping[int, Mapping[str, str]]) -> None:

@@ -12,7 +12,6 @@ from typing import NamedTuple, cast
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import rows
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.networks import shared_leases
 from oned.resources.networks.ranges import Range
@@ -43,9 +42,9 @@ class Cursor(NamedTuple):
     next_index: int
 
 
-LEASES = Table("leases", LeaseRow, key=3, level=Level.OPERATIONS, shared=False)
-GAPS = Table("lease_gaps", Gap, key=3, level=Level.OPERATIONS, shared=False)
-CURSORS = Table("lease_cursors", Cursor, key=2, level=Level.OPERATIONS, shared=False)
+LEASES = Table("leases", LeaseRow, key=3, shared=False)
+GAPS = Table("lease_gaps", Gap, key=3, shared=False)
+CURSORS = Table("lease_cursors", Cursor, key=2, shared=False)
 
 # ruff: noqa: S608  # the statements are made of constants
 _IN_RANGE = "WHERE network_id = ? AND range_id = ?"

@@ -24,7 +24,6 @@ from oned.model.pools.elements import (
 )
 from oned.model.pools.objects import Kind
 from oned.model.pools.paths import BodyPath
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.clusters import Member
 from oned.resources.networks.attributes import EXPLICIT_ACCESS, LINK, NETWORK_ADDRESS, closes
@@ -72,9 +71,7 @@ class Reservation(NamedTuple):
     parent_id: int
 
 
-RESERVATIONS = Table(
-    "reservations", Reservation, indexes=(("parent_id",),), level=Level.OPERATIONS, shared=False
-)
+RESERVATIONS = Table("reservations", Reservation, indexes=(("parent_id",),), shared=False)
 
 
 class Closed(NamedTuple):
@@ -83,7 +80,7 @@ class Closed(NamedTuple):
     oid: int
 
 
-CLOSED = Table("closed_networks", Closed, level=Level.FITNESS, shared=False)
+CLOSED = Table("closed_networks", Closed, shared=False)
 
 
 def _vlan(name: str) -> Element:
@@ -115,7 +112,6 @@ class Network(Member):
         called="virtual network",
         private_in=(RESERVATIONS.name, CLOSED.name),
         stored_in="network_pool",
-        level=Level.VMS,
         shared=False,
     )
 

@@ -3,7 +3,6 @@
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 ROUTER = -1
@@ -22,7 +21,7 @@ class Port(NamedTuple):
     vm: int
 
 
-PORTS = Table("vrouter_ports", Port, key=4, level=Level.OPERATIONS, shared=False)
+PORTS = Table("vrouter_ports", Port, key=4, shared=False)
 
 
 def routers(call: Call, network_id: int) -> set[int]:

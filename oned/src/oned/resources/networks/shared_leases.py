@@ -3,7 +3,6 @@
 from typing import NamedTuple
 
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.ranges import Lease
@@ -19,7 +18,7 @@ class SharedLease(NamedTuple):
     nics: int
 
 
-ROWS = Table("shared_leases", SharedLease, key=4, level=Level.OPERATIONS, shared=False)
+ROWS = Table("shared_leases", SharedLease, key=4, shared=False)
 
 
 def take(draft: Draft, network_id: int, lease: Lease, holder: int) -> bool:

@@ -11,7 +11,6 @@ from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, transient
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.networks import router_ports
 from oned.resources.networks.lease_rows import StoredLeases
@@ -49,9 +48,9 @@ class Mark(NamedTuple):
     status: str
 
 
-VERSIONS = Table("network_versions", Version, level=Level.OPERATIONS, shared=False)
-SWEEPS = Table("network_sweeps", Sweep, level=Level.OPERATIONS, shared=False)
-MARKS = Table("network_updates", Mark, key=2, level=Level.OPERATIONS, shared=False)
+VERSIONS = Table("network_versions", Version, shared=False)
+SWEEPS = Table("network_sweeps", Sweep, shared=False)
+MARKS = Table("network_updates", Mark, key=2, shared=False)
 
 
 def version(call: Call, oid: int) -> int:

@@ -13,7 +13,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error, unauthorized
 from oned.model.common import checks
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.networks import drivers, updates
 from oned.resources.networks.drivers import DRIVERS
@@ -28,9 +27,7 @@ class Claim(NamedTuple):
     vlan_id: int
 
 
-CLAIMS = Table(
-    "vlan_claims", Claim, key=2, indexes=(("vlan_id",),), level=Level.OPERATIONS, shared=False
-)
+CLAIMS = Table("vlan_claims", Claim, key=2, indexes=(("vlan_id",),), shared=False)
 CLAIMS_MAX = 1024
 
 _SCOPES = {**{name: name for name in (*drivers.IDS, "VLAN_TAGGED_ID")}, "CVLANS": "CVLAN"}

@@ -12,7 +12,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, RENAMED, Draft
 from oned.model.calls.failures import Code, transient
 from oned.model.tables import zone_history
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH
 from oned.model.tables.table import Table
 from oned.resources.clusters import Cluster
@@ -35,7 +34,7 @@ class _Row(NamedTuple):
     body: str
 
 
-LOCKS = Table("volume_group_locks", _Row, level=Level.SAFEGUARDS, shared=False)
+LOCKS = Table("volume_group_locks", _Row, shared=False)
 
 
 def holders(call: Call, group: str) -> list[Holder]:

@@ -7,7 +7,6 @@ from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Permissions
 from oned.model.pools.elements import ID, NAME, OWNER, PERMISSIONS, TEMPLATE, constant
 from oned.model.pools.objects import Kind, PoolObject
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.template import Vector
 
@@ -35,7 +34,6 @@ class SecurityGroup(PoolObject):
         has_sizes=True,
         called="security group",
         stored_in="secgroup_pool",
-        level=Level.OPERATIONS,
         shared=False,
     )
 
@@ -85,10 +83,9 @@ class LoadError(NamedTuple):
     message: str
 
 
-_LEVEL = Level.OPERATIONS
-MEMBERS = Table("secgroup_vms", Member, key=2, indexes=(("group_id",),), level=_LEVEL, shared=False)
-PORTS = Table("firewall_ports", Ports, key=2, indexes=(("host_id",),), level=_LEVEL, shared=False)
+MEMBERS = Table("secgroup_vms", Member, key=2, indexes=(("group_id",),), shared=False)
+PORTS = Table("firewall_ports", Ports, key=2, indexes=(("host_id",),), shared=False)
 GENERATIONS = Table(
-    "firewall_generations", Generation, key=2, indexes=(("group_id",),), level=_LEVEL, shared=False
+    "firewall_generations", Generation, key=2, indexes=(("group_id",),), shared=False
 )
-ERRORS = Table("firewall_errors", LoadError, level=_LEVEL, shared=False)
+ERRORS = Table("firewall_errors", LoadError, shared=False)

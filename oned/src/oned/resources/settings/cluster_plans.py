@@ -6,7 +6,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import checks
 from oned.model.pools import markup, xml
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.template import Template, Vector, types
 from oned.template.schema import Schema
@@ -90,8 +89,8 @@ class Action(NamedTuple):
         return xml.record("ACTION", what | where)
 
 
-PLANS = Table("cluster_plans", Plan, level=Level.OPERATIONS, shared=False)
-ACTIONS = Table("plan_actions", Action, key=2, level=Level.OPERATIONS, shared=False)
+PLANS = Table("cluster_plans", Plan, shared=False)
+ACTIONS = Table("plan_actions", Action, key=2, shared=False)
 
 
 def show(call: Call, oid: int, body: str) -> str:

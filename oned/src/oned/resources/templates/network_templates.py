@@ -24,7 +24,6 @@ from oned.model.common.authorship import Authorship
 from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
-from oned.model.tables.levels import Level
 from oned.resources import clusters
 from oned.resources.networks import attributes, definitions, links, methods, vlan_ids
 from oned.resources.networks.model import SIZE_MAX, Network
@@ -40,7 +39,6 @@ KIND = Kind(
     called="virtual network template",
     stored_in="vn_template_pool",
     configured_as=Network.KIND.setting_prefix,
-    level=Level.OPERATIONS,
     shared=False,
 )
 

@@ -41,7 +41,6 @@ from oned.model.common.lists import Stream
 from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
-from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.images import Image
 from oned.resources.markets import app_texts
@@ -67,7 +66,6 @@ KIND = Kind(
     called="virtual machine template",
     stored_in="template_pool",
     configured_as="VM",
-    level=Level.VMS,
     shared=False,
 )
 

@@ -7,7 +7,6 @@ from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, Element
 from oned.model.pools.objects import Kind, PoolObject
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 type Role = dict[str, str]
@@ -38,7 +37,6 @@ class VmGroup(PoolObject):
         called="vm group",
         stored_in="vmgroup_pool",
         has_sizes=True,
-        level=Level.OPERATIONS,
         shared=False,
     )
 
@@ -64,4 +62,4 @@ class Member(NamedTuple):
         return self.host_id if self.target_id == NOWHERE else self.target_id
 
 
-MEMBERS = Table("vmgroup_members", Member, key=2, level=Level.OPERATIONS, shared=False)
+MEMBERS = Table("vmgroup_members", Member, key=2, shared=False)

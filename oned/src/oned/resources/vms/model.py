@@ -31,7 +31,6 @@ from oned.model.pools.elements import (
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.xml import Body
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import snapshot_tree
 from oned.resources.settings import backup_settings
@@ -177,7 +176,6 @@ class Vm(PoolObject):
         ),
         live=f"state != {State.DONE.value[0]}",
         called="virtual machine",
-        level=Level.VMS,
         shared=False,
     )
 

@@ -15,7 +15,6 @@ from oned.model.access.permissions import Right
 from oned.model.calls.draft import Draft
 from oned.model.pools.reference_sets import REFERENCES, Reference
 from oned.model.tables.entry import Statement
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.model.zones import LOCAL_ZONE
 from oned.resources.accounts import acls
@@ -45,7 +44,7 @@ class Grant(NamedTuple):
         return self.vdc_id, self.member_type, self.zone_id, self.member_id
 
 
-GRANTS = Table("vdc_grants", Grant, key=6, level=Level.OPERATIONS, shared=True)
+GRANTS = Table("vdc_grants", Grant, key=6, shared=True)
 
 
 def _rights(config: Config, kind: ObjectType) -> dict[ObjectType, str]:

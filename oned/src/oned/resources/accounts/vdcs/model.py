@@ -7,7 +7,6 @@ from oned.model.access.acl import IN_CLUSTERS, ObjectType
 from oned.model.pools.elements import ID, NAME, TEMPLATE, Element, references
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
-from oned.model.tables.levels import Level
 
 DEFAULT = 0
 ALL_RESOURCES = -10
@@ -54,7 +53,6 @@ class Vdc(PoolObject):
         taken_by="Vdc",
         called="VDC",
         last_id=99,
-        level=Level.OPERATIONS,
         shared=True,
     )
 

@@ -54,7 +54,7 @@ class Month(NamedTuple):
     only_running: int
 
 
-CALCULATED = Table("showback_months", Month, level=LEDGER.level, shared=False)
+CALCULATED = Table("showback_months", Month, shared=False)
 
 
 class ImportedBill(NamedTuple):
@@ -67,7 +67,7 @@ class ImportedBill(NamedTuple):
     body: str
 
 
-IMPORTED = Table("showback_imported", ImportedBill, key=2, level=LEDGER.level, shared=False)
+IMPORTED = Table("showback_imported", ImportedBill, key=2, shared=False)
 
 _FIRST_END = rows.loose(LEDGER.name, "SELECT min(etime) FROM vm_accounting WHERE etime > 0")
 _IMPORTED_MONTHS = rows.loose(IMPORTED.name, "SELECT DISTINCT month FROM showback_imported")

@@ -16,7 +16,6 @@ from oned.model.pools.elements import (
     number,
 )
 from oned.model.pools.objects import Kind, PoolObject
-from oned.model.tables.levels import Level
 from oned.resources.settings.backup_settings import FIELDS
 from oned.template import types
 
@@ -46,7 +45,6 @@ class BackupJob(PoolObject):
         per_owner=True,
         has_sizes=True,
         called="backup job",
-        level=Level.OPERATIONS,
         shared=False,
     )
 

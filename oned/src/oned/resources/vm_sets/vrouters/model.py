@@ -7,7 +7,6 @@ from oned.model.access.acl import ObjectType
 from oned.model.common import checks
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, ids
 from oned.model.pools.objects import Kind, PoolObject
-from oned.model.tables.levels import Level
 from oned.template import Vector
 from oned.template.schema import Schema
 from oned.template.types import TEXT, Integer
@@ -37,7 +36,6 @@ class VirtualRouter(PoolObject):
         called="virtual router",
         stored_in="vrouter_pool",
         has_sizes=True,
-        level=Level.OPERATIONS,
         shared=False,
     )
 

@@ -12,7 +12,6 @@ from typing import NamedTuple
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.pools import objects
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.model import Vm
@@ -29,7 +28,7 @@ class Move(NamedTuple):
     job: int
 
 
-MOVES = Table("backupjob_moves", Move, level=Level.SAFEGUARDS, shared=False)
+MOVES = Table("backupjob_moves", Move, shared=False)
 
 
 @dataclass

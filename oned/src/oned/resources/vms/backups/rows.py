@@ -9,7 +9,6 @@ from typing import NamedTuple
 from oned.model.access.callers import Caller
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.vm_sets.backupjobs.model import VMS, BackupJob
 from oned.resources.vms.backups import moves
@@ -51,7 +50,7 @@ class Backup(NamedTuple):
         return self._replace(image=-1, host=-1, label="", reserved_mb=0)
 
 
-BACKUPS = Table("vm_backups", Backup, level=Level.OPERATIONS, has_counter=True, shared=False)
+BACKUPS = Table("vm_backups", Backup, has_counter=True, shared=False)
 
 
 class Requester(NamedTuple):
@@ -62,7 +61,7 @@ class Requester(NamedTuple):
     egid: int
 
 
-REQUESTERS = Table("backup_requesters", Requester, level=Level.SAFEGUARDS, shared=False)
+REQUESTERS = Table("backup_requesters", Requester, shared=False)
 
 
 class Failures(NamedTuple):
@@ -73,7 +72,7 @@ class Failures(NamedTuple):
     message: str
 
 
-FAILURES = Table("backup_failures", Failures, level=Level.SHARED_FAULTS, shared=False)
+FAILURES = Table("backup_failures", Failures, shared=False)
 MESSAGE_LENGTH = 1000
 
 

@@ -12,7 +12,6 @@ from oned.agent.protocol import CommandStatus, Result
 from oned.agent.protocol.guests import OUTPUT_BYTES, Ending
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import Target
 from oned.model.tables.table import Table
 from oned.model.vm_states import ACTIVE, State
@@ -37,7 +36,7 @@ class RunningCommand(NamedTuple):
     pid: int
 
 
-RUNNING = Table("guest_commands", RunningCommand, level=Level.OPERATIONS, shared=False)
+RUNNING = Table("guest_commands", RunningCommand, shared=False)
 
 
 class Poll(NamedTuple):

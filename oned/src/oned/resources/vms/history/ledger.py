@@ -10,7 +10,6 @@ from typing import NamedTuple
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import series
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.template import Template, Vector
@@ -66,7 +65,6 @@ class Account(NamedTuple):
 LEDGER = Table(
     "vm_accounting",
     Account,
-    level=Level.OPERATIONS,
     indexes=(("scale", "stime"), ("uid", "scale", "stime")),
     shared=False,
     is_history=True,

@@ -5,7 +5,6 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from oned.model.calls.draft import Draft
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import Target
 from oned.model.tables.table import Table
 from oned.resources.hosts.inventory import BOOKINGS, BookingRow
@@ -87,9 +86,7 @@ class Placement(NamedTuple):
         )
 
 
-PLACEMENTS = Table(
-    "placements", Placement, key=2, level=Level.OPERATIONS, has_counter=True, shared=False
-)
+PLACEMENTS = Table("placements", Placement, key=2, has_counter=True, shared=False)
 
 
 def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[Placement]) -> None:

@@ -5,16 +5,13 @@ from contextlib import AbstractContextManager, contextmanager
 
 from oned.model.calls.draft import Draft
 from oned.model.tables import orders
-from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
 from oned.model.tables.table import Table
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
 from oned.resources.vms.model import Vm
 
-OPERATIONS = Table(
-    "operations", OpenOperation, level=Level.OPERATIONS, has_counter=True, shared=False
-)
+OPERATIONS = Table("operations", OpenOperation, has_counter=True, shared=False)
 
 
 def load(draft: Draft, vm: Vm) -> Run:

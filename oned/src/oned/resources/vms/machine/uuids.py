@@ -8,7 +8,6 @@ from typing import NamedTuple
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, derive
 from oned.model.calls.failures import internal_error
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.model.vm_states import State
 from oned.resources.vms.machine import hardware
@@ -24,7 +23,7 @@ class VmUuid(NamedTuple):
     uuid: str
 
 
-UUIDS = Table("vm_uuids", VmUuid, indexes=(("uuid",),), level=Level.SAFEGUARDS, shared=False)
+UUIDS = Table("vm_uuids", VmUuid, indexes=(("uuid",),), shared=False)
 
 
 def claim(draft: Draft, vm: Vm, uuid: str) -> None:

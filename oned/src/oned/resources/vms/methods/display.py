@@ -14,7 +14,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import derive
 from oned.model.pools.elements import writer
 from oned.model.pools.paths import BodyPath
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.secgroups import vm_rules
 from oned.resources.vms.capacity.dedicated import pci
@@ -40,8 +39,8 @@ class Spelling(NamedTuple):
     shown_xml: str
 
 
-SHORT_FORMS = Table("vm_short_forms", ShortForm, level=Level.OPERATIONS, shared=False)
-SPELLINGS = Table("vm_spellings", Spelling, level=Level.OPERATIONS, shared=False)
+SHORT_FORMS = Table("vm_short_forms", ShortForm, shared=False)
+SPELLINGS = Table("vm_spellings", Spelling, shared=False)
 
 _HEAD_TAGS = (
     *("ID", "UID", "GID", "UNAME", "GNAME", "NAME", "LAST_POLL", "STATE", "LCM_STATE"),

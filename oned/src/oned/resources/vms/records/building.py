@@ -163,7 +163,7 @@ class Builder:
         if key not in self._references:
             kind = kind_of(key[0])
             oid = key[1]
-            row = kind.rows.read(self._call.reader, (oid,)) if self._call.has(kind.level) else None
+            row = kind.rows.read(self._call.reader, (oid,))
             self._references[key] = reference_to(kind, str(row[2])) if row else None
             if row and kind is Image.KIND:
                 self._images[oid] = str(row[2])

@@ -6,7 +6,6 @@ from typing import NamedTuple
 from oned.model.pools import xml
 from oned.model.pools.paths import BodyFields
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.vms.model import Vm
 
@@ -98,13 +97,10 @@ SCHEDULES = Table(
     "scheduled_actions",
     ScheduledAction,
     key=2,
-    level=Level.OPERATIONS,
     has_counter=True,
     shared=False,
 )
-JOB_SCHEDULES = Table(
-    "backupjob_schedules", ScheduledAction, key=2, level=Level.OPERATIONS, shared=False
-)
+JOB_SCHEDULES = Table("backupjob_schedules", ScheduledAction, key=2, shared=False)
 """Those of backup jobs: ``vm`` is the job. Their ids come from the counter of ``SCHEDULES``."""
 
 _LISTED = BodyFields(Vm.KIND, "SCHED_ACTIONS")

@@ -19,11 +19,9 @@ from oned.model.calls.draft import Draft
 from oned.model.common import sealing
 from oned.model.tables import at_rest
 from oned.model.tables.entry import Reader, Row, Value
-from oned.model.tables.levels import Level
 from oned.model.tables.table import UNREAD, Layout
 from oned.resources.federation import shared
 
-LEVEL = Level.MAINTENANCE
 PREFIX = f"{CREDENTIAL_MIGRATIONS}again-"
 
 _WITH_COPIES = frozenset({*at_rest.TABLES, "vm_accounting"})

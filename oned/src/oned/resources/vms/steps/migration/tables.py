@@ -2,7 +2,6 @@
 
 from typing import NamedTuple
 
-from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 
@@ -22,7 +21,5 @@ class Route(NamedTuple):
     new_cluster: int
 
 
-MARKS = Table("resched_marks", Mark, level=Level.OPERATIONS, shared=False)
-ROUTES = Table(
-    "migration_routes", Route, indexes=(("new_cluster",),), level=Level.OPERATIONS, shared=False
-)
+MARKS = Table("resched_marks", Mark, shared=False)
+ROUTES = Table("migration_routes", Route, indexes=(("new_cluster",),), shared=False)
