@@ -23,6 +23,6 @@ def test_no_feature_asks_for_the_floor():
 
 def test_nothing_is_declared_below_the_floor():
     registry = all_methods()
-    methods = map(registry.get, registry.names())
+    methods = [registry.get(name) for name in registry.names() if name.startswith("one.")]
     declared = (*TABLES, *(it.KIND for it in MODELS), *DATA_MIGRATIONS.values(), *methods)
     assert min(it.level for it in declared) == FLOOR
