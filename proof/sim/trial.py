@@ -283,16 +283,8 @@ class Trial:
         while found := self._impairments():
             if self.world.agenda.now > end:
                 self.world.rules.broken("a healed server is fit", f"{found}")
-            self._accept_lone_clocks()
             self.world.run(HEARTBEAT)
         self.converge()
-
-    def _accept_lone_clocks(self) -> None:
-        """Run ``clock-accept`` on servers that an old release keeps from comparing clocks."""
-        for machine, node in self.world.nodes():
-            clock = node.fitness.clock
-            if 2 * len(clock._mute) >= len(self.world.machines) and any(clock.findings()):
-                machine.loop.call_soon(clock.accept)
 
     def _impairments(self) -> list[str]:
         return [
