@@ -113,7 +113,8 @@ class Levels:
             member
             for member in self._replica.core.configuration.members
             if (link := self._connections.link(member.name))
-            and not (link.refused or link.supports(levels.CONVERTS))
+            and link.hello
+            and not (link.refused or levels.CONVERTS in link.hello.supports)
         ]
 
     def _next_level(self) -> int | None:
