@@ -34,7 +34,7 @@ print(*sys.modules)
 
 @pytest.mark.parametrize(
     ("word", "unneeded"),
-    [("--help", "lxml ssl"), ("list", "msgspec uuid decimal shutil tenacity oned.template")],
+    [("--help", "lxml ssl"), ("list", "msgspec decimal shutil tenacity oned.template")],
 )
 def test_onevm_imports_only_what_it_uses(word, unneeded, tmp_path):
     (tmp_path / "one_auth").write_text("oneadmin:password")

@@ -3,7 +3,6 @@
 import http.client
 import json
 import os
-import select
 import signal
 import sqlite3
 import subprocess
@@ -20,6 +19,7 @@ import pyone
 
 from lab import mariadb
 from lab.mariadb import MariaDB
+from lab.processes import has_ended, wait_until
 
 UP_SECONDS = 60
 
@@ -97,13 +97,8 @@ class LocalZone:
 
     def kill(self, server: dict) -> None:
         """It is gone afterwards, with its ports: in a sync it dies only when the disk answers."""
-        process = os.pidfd_open(server["pid"])
-        try:
-            signal.pidfd_send_signal(process, signal.SIGKILL)
-            ended, _, _ = select.select([process], [], [], UP_SECONDS)
-            assert ended, f"{server['name']} does not die"
-        finally:
-            os.close(process)
+        os.kill(server["pid"], signal.SIGKILL)
+        wait_until(lambda: has_ended(server["pid"]), f"{server['name']} dead", UP_SECONDS)
 
     def last_change(self) -> int:
         """The leader's last entry that does not merely store audit records of refusals or reads."""

@@ -50,9 +50,7 @@ class MixedZone(LocalZone):
     def replace(self, name: str, source: str, while_stopped: Callable[[], object] = int) -> None:
         """Stop a server and start it from another release's source, once it has what all have."""
         server = self.named(name)
-        process = os.pidfd_open(server["pid"])
-        signal.pidfd_send_signal(process, signal.SIGTERM)
-        os.close(process)
+        os.kill(server["pid"], signal.SIGTERM)
         self.until(lambda: not Path(f"/proc/{server['pid']}").exists(), f"{name} stops")
         while_stopped()
         self.start_missing(source)

@@ -32,7 +32,7 @@ def fast_imports() -> Iterator[None]:
 def import_lazily(*libraries: str) -> None:
     """Import modules of other projects as if all of their own imports were ``lazy``.
 
-    A command uses little of what they import: no UUID, no decimal number, and no parser of dates.
+    A command uses little of what they import, such as decimal numbers and compression.
     """
     mode = sys.get_lazy_imports()
     sys.set_lazy_imports("all")
