@@ -4,18 +4,20 @@ import fcntl
 import hashlib
 import subprocess
 import sys
-import venv
 from pathlib import Path
 
 from lab.goprograms import CACHE
 
 
 class LockedVenv:
-    """The cached environment of one lock file in requirements/, for the running Python."""
+    """The cached environment of one lock file in requirements/."""
 
-    def __init__(self, name: str, lock_file: str) -> None:
+    def __init__(self, name: str, lock_file: str, python: Path | None = None) -> None:
+        """``python`` is the interpreter, by default the running one."""
+        self._python = python or sys.executable
         self._requirements = Path(__file__).resolve().parents[1] / "requirements" / lock_file
-        digest = hashlib.sha256(self._requirements.read_bytes() + sys.version.encode()).hexdigest()
+        identity = str(python or sys.version).encode()
+        digest = hashlib.sha256(self._requirements.read_bytes() + identity).hexdigest()
         self._home = CACHE.parent / name / digest[:16]
         self._stamp = self._home / ".installed"
         self.bin = self._home / "bin"
@@ -30,8 +32,8 @@ class LockedVenv:
             fcntl.flock(lock, fcntl.LOCK_EX)
             if self.is_installed():
                 return
-            venv.create(self._home, clear=True, symlinks=True)
-            pip = (sys.executable, "-m", "pip", "--python", str(self._home))
+            subprocess.run([self._python, "-m", "venv", "--clear", self._home], check=True)
+            pip = (str(self.bin / "python"), "-m", "pip", "--disable-pip-version-check")
             options = ("-q", "--no-compile", "--require-hashes")
             subprocess.run([*pip, "install", *options, "-r", str(self._requirements)], check=True)
             self._stamp.touch()

@@ -1,10 +1,14 @@
-"""Orders as a leader sends them, for tests that talk to a host without a zone."""
+"""Orders as a leader sends them, for tests that talk to a host without a zone.
+
+The agent's tests import this on Python 3.9 too.
+"""
+
+from __future__ import annotations
 
 import uuid
 from itertools import count
 from typing import Any, cast
 
-from lab.hostlab.guests import TINY_MEMORY_MB
 from oned.agent.protocol import Disk, Machine, Order, Origin, Work
 
 DATASTORES = "/var/lib/one/datastores"
@@ -71,7 +75,7 @@ class Vm(Subject):
     def boot(self, **changes: Any) -> Order:
         xml = f"""<domain type='qemu'>
           <name>{self.domain}</name><uuid>{self.name}</uuid>
-          <memory unit='MiB'>{TINY_MEMORY_MB}</memory>
+          <memory unit='MiB'>16</memory>
           <os><type machine='q35'>hvm</type></os><features><acpi/></features>
           <devices>
             <disk type='file'><source file='{self.disk}'/><target dev='vda'/></disk>

@@ -26,6 +26,7 @@ PREPARATIONS = {
     "Open vSwitch": "-m lab.hostlab prepare-ovs",
     "UEFI guest": "-m lab.hostlab prepare-uefi",
     "stand-ins": "-m lab.hostlab prepare-stand-ins",
+    "hosts' Python": "-m lab.host_python",
     "Ansible": "-m lab.ansible",
     "Debian machines": "-m tests.hosts.debian",
     "Debian 11 to 13": "-m tests.hosts.debian --all",

@@ -117,6 +117,13 @@ SYSTEM = (
         workers_per_cpu=1,
     ),
     Part(
+        "host-python",
+        "the agent's modules, and its tests that need no server, on the oldest Python of a host",
+        ("tests/oned/agent/test_host_python.py",),
+        needs=("hosts' Python", "host lab"),
+        workers_per_cpu=0,
+    ),
+    Part(
         "scripts",
         "Chromium opens each page of the console, and searches the manual; Biome and tsc reject "
         "a faulty script",

@@ -153,7 +153,7 @@ async def test_only_a_vm_that_has_booted_gets_what_an_old_libvirt_kept(host, has
 @pytest.mark.parametrize("step", [1, -1])
 async def test_the_newest_state_of_the_tpm_is_kept(host, step):
     paths = [host.directory / "tpm" / TPM_STATE, host.root / f"swtpm/{UUID}/tpm2/{TPM_STATE}"]
-    for path, content in zip(paths[::step], ("old", "new"), strict=True):
+    for path, content in zip(paths[::step], ("old", "new")):
         put(path, content)
     await host.adopt(TPM)
     assert host.has(TPM_STATE) == "new"

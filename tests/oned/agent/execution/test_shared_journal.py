@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from lab.processes import wait_until
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError
 from oned.agent.execution.journal import KEPT_ORDERS
@@ -47,7 +46,9 @@ async def test_a_copy_dies_with_its_agent_and_is_repeated(tmp_path: Path, endles
     command = (sys.executable, "-c", PROCESS, tmp_path, json.dumps(order))
     process = await asyncio.create_subprocess_exec(*command)
     try:
-        wait_until(lambda: any(store.glob("disk.0.part-*")), "copying")
+        while not any(store.glob("disk.0.part-*")):
+            assert process.returncode is None
+            await asyncio.sleep(0.02)
     finally:
         process.kill()
         await process.wait()
