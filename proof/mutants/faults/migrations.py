@@ -54,8 +54,8 @@ MUTANTS = (
         (
             Edit(
                 f"{OPERATIONS}.migrate",
-                '!= "done":\n            if not is_current',
-                '== "":\n            if not is_current',
+                '!= "done":\n            _explain(run, "copy',
+                '== "":\n            _explain(run, "copy',
             ),
         ),
         runs="migrate-failed-copy",
