@@ -20,10 +20,11 @@ VERSIONS = {
     "etcd": "3.4.16",
     "kubernetes-helm": oldest.HELM.number,
     "python": oldest.PYTHON.number,
+    "sqlite": oldest.SQLITE.number,
     "traefik": "3.7.1",
 }
 """By package."""
-_PROGRAMS = {"kubernetes-helm": "helm", "kubernetes-server": "kube-apiserver"}
+_PROGRAMS = {"sqlite": "sqlite3", "kubernetes-helm": "helm", "kubernetes-server": "kube-apiserver"}
 """The main program of each package that is not named after it."""
 CACHE = goprograms.CACHE.parent / "conda"
 

@@ -6,7 +6,6 @@
 declares the versions.
 """
 
-import _sqlite3
 import os
 import platform
 import shutil
@@ -27,11 +26,11 @@ KUBERNETES = oldest.KUBERNETES.number
 KUBERNETES_WITH_POLICIES = "1.30"
 """The first on which the chart has admission policies, which install.yaml always has."""
 
-_CONDA_PACKAGES = (
+_KUBERNETES_PACKAGES = (
     *("etcd", "kubernetes-helm"),
     *(f"kubernetes-server={it}" for it in (KUBERNETES, KUBERNETES_WITH_POLICIES)),
 )
-_DEBIAN_PACKAGES = ("mariadb-server-10.5", "mariadb-client-10.5", "libsqlite3-0", "restic")
+_DEBIAN_PACKAGES = ("mariadb-server-10.5", "mariadb-client-10.5", "restic")
 _DEBIAN = conda.CACHE.parent / "debian" / "-".join(("bullseye", *_DEBIAN_PACKAGES))
 LIBRARIES = f"usr/lib/{platform.machine()}-linux-gnu"
 """In ``debian()``. It lacks the C library, so the programs use this machine's."""
@@ -72,14 +71,10 @@ def unpack_debian() -> None:
 
 def variables() -> dict[str, str]:
     """Return the environment variables that make a process and its children use the programs."""
-    # Python links to two functions that the old SQLite lacks and OneZone never calls. So its own
-    # SQLite is loaded too, second.
-    linked = subprocess.check_output(["ldd", _sqlite3.__file__], text=True).split()
-    own = [word for word in linked if "/libsqlite3." in word]
     return {
         VARIABLE: "1",
         "PATH": f"{helm().parent}:{os.environ['PATH']}",
-        "LD_PRELOAD": " ".join([f"{debian() / LIBRARIES}/libsqlite3.so.0", *own]),
+        "LD_PRELOAD": str(conda.binary("sqlite").parents[1] / "lib/libsqlite3.so.0"),
     }
 
 
@@ -87,10 +82,10 @@ def main() -> None:
     try:
         match sys.argv[1:]:
             case ["prepare"]:
-                conda.provide(_CONDA_PACKAGES)
+                conda.provide((*_KUBERNETES_PACKAGES, "sqlite"))
                 unpack_debian()
             case ["prepare-kubernetes"]:
-                conda.provide(_CONDA_PACKAGES)
+                conda.provide(_KUBERNETES_PACKAGES)
             case ["pytest", *arguments]:
                 command = [sys.executable, "-P", "-m", "pytest", *arguments]
                 os.execve(command[0], command, os.environ | variables())

@@ -217,6 +217,7 @@ class ApiServer:
         }
         path = self.directory / f"{user.replace(':', '-')}.kubeconfig"
         path.write_text(json.dumps(content))
+        path.chmod(0o600)  # Otherwise older versions of Helm warn.
         return path
 
     def token(self, namespace: str, account: str) -> str:
