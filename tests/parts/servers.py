@@ -127,6 +127,15 @@ SERVERS = (
         inputs=(*ZONE, "resources", "vms", "agent", "federation", "cli", "operator"),
     ),
     Part(
+        "releases",
+        "the [frozen data](frozen-data.md) of every release, in place and restored; the rolling "
+        "upgrade from the last release",
+        files("tests/releases", "frozen_zones"),
+        needs=("network tools", "host lab"),
+        workers_per_cpu=1,
+        inputs=(*ZONE, "resources", "vms", "agent", "federation", "cli"),
+    ),
+    Part(
         "limits",
         "each resource at all its limits at once; input that earlier releases accepted",
         (

@@ -23,7 +23,7 @@ from tools.releases.records import Names
 
 CALLS = Path(__file__).with_name("xml_calls.txt")
 _SETTLE_SECONDS = 8
-_SESSION = "oneadmin:password"
+SESSION = "oneadmin:password"
 _CONFIGURATION = """
 PORT = {0}
 LISTEN_ADDRESS = "127.0.0.1"
@@ -37,7 +37,7 @@ MONITORING_INTERVAL_DATASTORE = 1
 """
 
 _ALL = (-2, -1, -1)
-_POOLS: dict[str, tuple[object, ...]] = {
+POOLS: dict[str, tuple[object, ...]] = {
     **dict.fromkeys(("cluster", "datastore", "group", "hook", "host", "market"), ()),
     **dict.fromkeys(("user", "vdc", "zone"), ()),
     **dict.fromkeys(("backupjob", "image", "marketapp", "secgroup", "template"), _ALL),
@@ -77,10 +77,11 @@ class Zone:
 
     def __init__(self, client: xmlrpc.client.ServerProxy) -> None:
         self._client = client
+        self.ids: dict[str, object] = {}
 
-    def call(self, method: str, *arguments: object) -> Any:
+    def call(self, method: str, *arguments: object, session: str = SESSION) -> Any:
         try:
-            done, answer, *_ = getattr(self._client, f"one.{method}")(_SESSION, *arguments)
+            done, answer, *_ = getattr(self._client, f"one.{method}")(session, *arguments)
         except xmlrpc.client.Fault as fault:
             raise Refused(fault.faultString) from None
         if not done:
@@ -92,36 +93,37 @@ class Zone:
             return bool(self.call("zone.update", 0, "NOTE=a", 1) == 0)
         return False
 
-    def fill(self) -> list[str]:
-        """Make the calls of ``CALLS``. Return the refusals: an earlier release has some."""
-        ids: dict[str, object] = {}
+    def fill(self, calls: Path = CALLS) -> list[str]:
+        """Make the calls in a file. Return the refusals: an earlier release has some."""
         refusals = []
-        for line in CALLS.read_text().replace("\n    ", " ").splitlines():
+        for line in calls.read_text().replace("\n    ", " ").splitlines():
             try:
-                if words := shlex.split(Template(line).substitute(ids), comments=True):
+                if words := shlex.split(Template(line).substitute(self.ids), comments=True):
                     name, _, method = words[0].rpartition("=")
-                    ids[name] = self._do(method, words[1:])
+                    self.ids[name] = self._do(method, words[1:])
             except (Refused, KeyError) as error:
                 refusals.append(f"{line.split()[0]}: {error}")
         return refusals
 
     def _do(self, method: str, words: list[str]) -> object:
+        if method == "as":
+            return self.call(words[1], *map(_value, words[2:]), session=words[0])
         if method != "wait":
             return self.call(method, *map(_value, words))
         (noun,) = words
-        processes.wait_until(lambda: not self._pool(noun).xpath(_BUSY[noun]), f"each {noun} idle")
+        processes.wait_until(lambda: not self.pool(noun).xpath(_BUSY[noun]), f"each {noun} idle")
         return None
 
-    def _pool(self, noun: str) -> Any:
-        return etree.fromstring(self.call(f"{noun}pool.info", *_POOLS[noun]))
+    def pool(self, noun: str) -> Any:
+        return etree.fromstring(self.call(f"{noun}pool.info", *POOLS[noun]))
 
     def elements(self) -> Names:
         with suppress(Refused):  # Each time, since a VM costs nothing in its first second.
             self.call("vmpool.calculateshowback", -1, -1, -1, -1)
         reads = list(_OTHER_READS.items())
-        for noun, arguments in _POOLS.items():
+        for noun, arguments in POOLS.items():
             with suppress(Refused):
-                ids = self._pool(noun).xpath("*[NAME]/ID/text()")
+                ids = self.pool(noun).xpath("*[NAME]/ID/text()")
                 reads += [(f"{noun}pool.info", arguments)]
                 reads += [(f"{noun}.info", (int(oid),)) for oid in ids]
         found: Names = set()
@@ -136,7 +138,7 @@ class Zone:
 def _value(word: str) -> object:
     with suppress(ValueError):
         return int(word)
-    return {"yes": True, "no": False}.get(word, word)
+    return {"yes": True, "no": False}.get(word, word.removeprefix("text:"))
 
 
 def _below(method: str, root: Any) -> Iterator[tuple[str, str]]:
@@ -154,7 +156,7 @@ def served(source: Path) -> Iterator[Zone]:
         (folder / "oned.conf").write_text(_CONFIGURATION.format(*ports, peers=folder / "peers"))
         authority = pki.create_authority(folder / "authority")
         pki.issue_server(authority, "first", hosts=("127.0.0.1",), directory=folder / "peers")
-        (folder / "one_auth").write_text(_SESSION)
+        (folder / "one_auth").write_text(SESSION)
         endpoint = f"http://127.0.0.1:{ports[0]}/RPC2"
         environment = {
             "PYTHONPATH": str(source),

@@ -1,0 +1,95 @@
+"""Each release's frozen zone gives its recorded answers, and finishes its open orders."""
+
+import shutil
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from oned.storage.tables import REPLICATED
+from tests.releases import thawed
+from tests.releases.thawed import each_release, eventually
+from tools.releases.frozen import zones
+from tools.releases.frozen.answers import Client
+from tools.releases.xml_elements import SESSION
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
+
+FIRST = "server-0"
+RESTORED = (
+    r"/ZONE/SERVER_POOL/SERVER",  # It has one server.
+)
+SOURCES = [
+    *((release, "plain.bck") for release in zones.releases("plain.bck")),
+    *((release, "sealed.bck") for release in zones.releases("sealed.bck")),
+    *((release, "archive") for release in zones.releases("zone.tar.xz")[2:]),
+]
+
+
+def rows(database):
+    with closing(sqlite3.connect(database)) as connection:
+        return {name: sorted(connection.execute(f"SELECT * FROM {name}")) for name in REPLICATED}
+
+
+def check(zone, release, *excused):
+    with zone.client(Client) as client:
+        thawed.wait_until_converted(client)
+        recorded = zones.recorded(release)["answers"]
+        thawed.assert_answers(client, release, recorded, *excused)
+        zone.hold.unlink()
+        eventually(lambda: thawed.unfinished(client, release))
+    thawed.assert_sound(zone)
+
+
+@each_release("zone.tar.xz")
+def test_in_place(release, tmp_path):
+    zone = thawed.zone_of(release, tmp_path)
+    with zone.running():
+        check(zone, release)
+        eventually(lambda: [*{zone.status(name).get("applied") for name in zone.servers}][1:])
+        eventually(lambda: [*{str(rows(zone.database(name))) for name in zone.servers}][1:])
+
+
+@pytest.mark.parametrize(("release", "source"), SOURCES)
+def test_after_a_restore(release, source, tmp_path):
+    zone = thawed.zone_of(release, tmp_path)
+    for name in zone.servers:
+        shutil.rmtree(zone.database(name).parent)
+    zone.database(FIRST).parent.mkdir()
+    if (archive := zone.directory / "archive").exists():
+        archive.rename(tmp_path / "archive")
+        archive.mkdir()
+    if source == "sealed.bck":
+        (zone.directory / "one_key").unlink()
+    words = {
+        "plain.bck": [zones.FROZEN / release / source],
+        "sealed.bck": [zones.FROZEN / release / source, "--recovery-key", "recovery.key"],
+        "archive": [tmp_path / "archive", "--latest"],
+    }[source]
+    zone.run("onedb", "restore", *words, "--first-server", "-c", zone.conf(FIRST))
+    with zone.running(FIRST):
+        check(zone, release, *RESTORED)
+
+
+@each_release("federation.tar.xz")
+def test_a_federation_still_replicates(release, tmp_path):
+    directory, clock = (
+        thawed.unpack(release, "federation", tmp_path),
+        thawed.clock(release, tmp_path),
+    )
+    master, slave = (zones.Zone(directory / role, variables=clock) for role in ("master", "slave"))
+    recorded = zones.recorded(release)["federation"]
+    with master.running(), slave.running():
+        with master.client(Client) as west, slave.client(Client) as east:
+            thawed.wait_until_converted(west)
+            thawed.wait_until_converted(east, 100)
+            eventually(lambda: [] if east.ask("late:secret", "user.info", [-1]) else ["not copied"])
+            # The last user is newer than these answers.
+            for client, role in ((west, "master"), (east, "slave")):
+                thawed.assert_answers(client, release, recorded[role])
+            new = (SESSION, "user.allocate", ["new", "secret", "core"])
+            eventually(lambda: [] if east.ask(*new) else ["not forwarded"])
+            assert west.ask("new:secret", "user.info", [-1])
+            assert east.ask("new:secret", "user.info", [-1])
+        for zone in (master, slave):
+            thawed.assert_sound(zone)

@@ -1,0 +1,107 @@
+"""Opens a release's frozen data with today's code, and checks what its zone does."""
+
+import re
+import time
+
+import pytest
+
+from oned.model.tables.levels import LATEST
+from tools.releases.frozen import answers, zones
+from tools.releases.xml_elements import SESSION
+
+MEASURED = (
+    r"/(MONITORING\b|LAST_POLL:|(TOTAL|FREE|USED)_MB:|(FREE|USED)_DISK:)",
+    # What the stand-in reports in place of node1, which is host 2.
+    r"(\[2, True\] /HOST|/HOST\[2\])/HOST_SHARE/(TOTAL_|MAX_|NUMA_NODES/|DATASTORES/MAX_DISK)",
+)
+"""These follow the hosts' reports."""
+
+CHANGED = {
+    "0.3": [
+        # A router's NIC with FLOATING_ONLY takes no lease, and no longer counts in the quotas.
+        r"/LEASES_USED: '26' is now '25'",
+    ],
+    "0.5": [
+        # A session with a token cannot read its user's other tokens.
+        r"^alice:\w{6} user.info .*/LOGIN_TOKEN\S*/TOKEN: '(\w{7})\w+' is now '\1\*+'",
+    ],
+}
+"""The intended differences from the answers of a release and all earlier ones."""
+
+
+def each_release(file):
+    """Parametrize a test with the releases that have a file."""
+    return pytest.mark.parametrize("release", zones.releases(file))
+
+
+def clock(release, tmp_path):
+    """Return the variables for processes that live in a release's time."""
+    (folder := tmp_path / "clock").mkdir()
+    return zones.clock_of(release, folder) or pytest.skip("needs a C compiler")
+
+
+def unpack(release, name, tmp_path):
+    return zones.unpack(zones.FROZEN / release / f"{name}.tar.xz", tmp_path / name)
+
+
+def zone_of(release, tmp_path):
+    """Return a release's three servers, stopped, with a stand-in for their real host."""
+    variables = clock(release, tmp_path)
+    if release in zones.releases("host.tar.xz"):
+        variables["FROZEN_STAND_IN"] = str(unpack(release, "host", tmp_path))
+    directory = unpack(release, "zone", tmp_path)
+    if not (key := directory / "one_key").exists():  # The upgrade from 0.1 adds it.
+        key.touch(0o600)
+        key.write_text("k" * 64)
+    return zones.Zone(directory, variables=variables)
+
+
+def eventually(problems):
+    """Wait until a function lists no problems."""
+    deadline = time.monotonic() + zones.SECONDS / 2
+    while found := problems():
+        assert time.monotonic() < deadline, "\n".join(map(str, found[:60]))
+        time.sleep(0.3)
+
+
+def wait_until_converted(client, zone_id=0):
+    def open_work():
+        level = client.ask(SESSION, "zone.level", [])
+        migrations = client.ask(SESSION, "zone.migrations", [zone_id]) or "<NAME> unknown"
+        return [] if level == f"{LATEST:d}" and "<NAME>" not in migrations else [level, migrations]
+
+    eventually(open_work)
+
+
+def assert_answers(client, release, recorded, *excused):
+    """Assert that today's answers are the recorded ones, apart from what is intended."""
+    names = zones.releases("zone.tar.xz")
+    intended = [each for name in names[names.index(release) :] for each in CHANGED.get(name, ())]
+    lines = [
+        f"{session[:12]} {method} {arguments} {loss}"
+        for session, method, arguments, xml in recorded
+        for loss in answers.losses(xml, client.ask(session, method, arguments))
+    ]
+    allowed = (*MEASURED, *intended, *excused)
+    lines = [line for line in lines if not any(re.search(each, line) for each in allowed)]
+    of_each_kind = {re.sub(r"\d+|'.*", "", line.partition(" /")[2]): line for line in lines}
+    if lines:
+        pytest.fail("\n".join((f"{len(lines)} differences, such as", *of_each_kind.values())))
+
+
+def unfinished(client, release):
+    """List the objects that are not yet as the release itself left them after their orders."""
+    found = client.outcomes()
+    return [
+        (name, wanted, found.get(name))
+        for name, wanted in zones.recorded(release)["outcomes"].items()
+        if found.get(name) != wanted
+    ]
+
+
+def assert_sound(zone):
+    """Assert that fsck finds nothing, and that no server has logged a bug."""
+    leader = zone.leader()
+    assert "Total errors found: 0" in zone.run("onedb", "fsck", "-c", zone.conf(leader), at=leader)
+    for log in zone.directory.glob("*/oned.log"):
+        assert "Traceback" not in log.read_text()

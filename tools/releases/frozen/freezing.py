@@ -1,0 +1,218 @@
+"""Runs a release from git, fills its zones, and packs their files."""
+
+import json
+import lzma
+import shutil
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from lab import history
+from lab.cloudlab import gates
+from lab.cloudlab.servers import exchange_keys
+from lab.hostlab import guests
+from lab.hostlab.lab import Lab, temporary
+from lab.processes import BenchmarkError, wait_until
+from tools import commands
+from tools.releases.frozen import zones
+from tools.releases.frozen.answers import Client
+from tools.releases.frozen.zones import Zone
+from tools.releases.xml_elements import SESSION
+
+SCRATCH = Path("/tmp/onezone-frozen")  # noqa: S108
+"""Sealed backups and messages name this path, so it is the same on every machine."""
+
+_SINCE = {"hosts": (0, 2), "archive": (0, 3), "federation": (0, 4), "sealing": (0, 6)}
+_FIRST_PORT = 7000
+_QUIET_SECONDS = 4
+_TENANTS = ("alice:secret", "alice:wrong", "bob:secret", "carol:secret")
+
+
+class _Administrator(Client):
+    """Knows the verbs ``run`` and ``hold`` of the files of calls."""
+
+    lab: Lab
+    term: int
+    held: list[gates.Gate]
+
+    def _do(self, method: str, words: list[str]) -> object:
+        ids = self.ids
+        if method == "run":
+            for name in words:
+                vm = self.call("template.instantiate", ids["worker"], name, True, "", False)
+                self.call("vm.chown", vm, ids["user"], ids["group"])
+                self.call("vm.deploy", vm, ids["host"], False, ids["system"], "")
+                ids[name] = vm
+        elif method == "hold":
+            vm, action, moment = words
+            gate = gates.hold(self.lab, self.term, f"vm-{vm}", action, gates.Moment[moment.upper()])
+            self.held.append(gate)
+        else:
+            return super()._do(method, words)
+        return None
+
+
+class _Release:
+    """A release's code, and the folder for its frozen files."""
+
+    def __init__(self, name: str) -> None:
+        self._number = tuple(map(int, name.split(".")))
+        self._ports = _FIRST_PORT + 100 * [*history.RELEASES].index(name)
+        self.scratch = SCRATCH / name
+        self.folder = self.scratch / "frozen"
+        shutil.rmtree(self.scratch, ignore_errors=True)
+        self.folder.mkdir(parents=True)
+        history.extract(name, self.scratch, "oned")
+
+    def has(self, feature: str) -> bool:
+        return self._number >= _SINCE[feature]
+
+    def found(self, directory: Path, servers: int) -> Zone:
+        """Create a zone with the release's own command, and leave it stopped."""
+        zone = Zone(directory, self.scratch / "oned")
+        directory.mkdir(parents=True)
+        (directory / "one_auth").touch(0o600)
+        (directory / "one_auth").write_text(f"{SESSION}\n")
+        options = (f"--servers={servers}", f"--base-port={self._ports}")
+        self._ports += 10 * servers
+        try:
+            zone.run("oned", "zone", "up", "--dir", directory, *options, at="")
+        finally:
+            zone.run("oned", "zone", "down", "--dir", directory, at="")
+        _configure(zone, 'HM_MAD = [ ARGUMENTS = "-p 0" ]\nMONITORING_INTERVAL_DATASTORE = 5')
+        return zone
+
+
+def freeze(name: str) -> None:
+    """Write a release's folder in tests/releases/frozen, in place of any that exists."""
+    release = _Release(name)
+    with temporary(release.scratch / "lab", 1, kvm=False) as lab:
+        record = _freeze_zone(release, lab)
+    if release.has("federation"):
+        record["federation"] = _freeze_federation(release)
+    record["time"] = int(time.time()) + 1
+    (release.folder / "answers.json.xz").write_bytes(lzma.compress(json.dumps(record).encode()))
+    shutil.rmtree(zones.FROZEN / name, ignore_errors=True)
+    shutil.copytree(release.folder, zones.FROZEN / name)
+    shutil.rmtree(release.scratch)
+
+
+def _configure(zone: Zone, settings: str) -> None:
+    for name in zone.servers:
+        with zone.conf(name).open("a") as file:
+            file.write(f"\n{settings}\n")
+
+
+def _freeze_zone(release: _Release, lab: Lab) -> dict[str, Any]:
+    """Pack three servers with their backups and archive, and their host. Return the record."""
+    zone = release.found(release.scratch / "zone", 3)
+    _prepare(release, zone, lab)
+    with zone.running(), _administrator(zone, lab) as client:
+        leader = zone.leader()
+        follower, lagging = (name for name in zone.servers if name != leader)
+        if release.has("sealing"):
+            protect = (SESSION, "zone.protectcredentials", [0])
+            wait_until(lambda: client.ask(*protect) is not None, "protecting credentials")
+        refusals = client.fill() + client.fill(Path(__file__).with_name("at_rest.txt"))
+        zone.stop(lagging)
+        zone.hold.touch()
+        refusals += client.fill(Path(__file__).with_name("under_way.txt"))
+        client.call("user.update", client.ids["user"], "NOTE=last", 1)
+        commands.say("\n".join(f"refused: {text[:150]}" for text in refusals))
+        wait_until(lambda: all(gate.is_reached() for gate in client.held), "at each gate")
+        _when_quiet(client)
+        tokens = (f"alice:{client.ids[name]}" for name in ("token", "lasting"))
+        record = {"answers": client.record(*_TENANTS, *tokens), "ids": client.ids}
+        _back_up(release, zone, leader)
+        if zone.status(leader)["term"] != client.term:
+            raise BenchmarkError("the leader has changed: try again on a quieter machine")
+        if release.has("hosts"):
+            home = lab.hosts[0].path("/var/lib/one")
+            for folder in ("journal", "datastores"):
+                shutil.copytree(home / folder, release.scratch / "host" / folder, symlinks=True)
+            zones.pack(release.scratch / "host", release.folder / "host.tar.xz")
+        zone.stop(follower)
+        zone.stop(leader)
+    zones.pack(zone.directory, release.folder / "zone.tar.xz")
+
+    shutil.rmtree(zone.directory)
+    zones.unpack(release.folder / "zone.tar.xz", zone.directory)
+    zone.hold.unlink()
+    with zone.running(), zone.client(Client) as after:
+        after.fill(Path(__file__).with_name("finished.txt"))
+        return record | {"outcomes": _when_quiet(after), "lagging": lagging}
+
+
+def _prepare(release: _Release, zone: Zone, lab: Lab) -> None:
+    """Give a stopped zone its host's keys, an archive and a sealing key."""
+    if release.has("hosts"):
+        gates.install(lab, in_programs=False)
+        exchange_keys(zone.directory, lab)
+        shutil.copy(lab.ssh_directory / "config", zone.directory / "ssh")
+    if release.has("archive"):
+        (archive := zone.directory / "archive").mkdir()
+        _configure(zone, f'ARCHIVE = [ LOCATION = "{archive}", INTERVAL = 2 ]')
+    if release.has("sealing"):
+        for number, name in enumerate(zone.servers):
+            key = ("--recovery-key" if number else "--new-key", "recovery.key")
+            zone.run("onedb", "seal", *key, "--ca", "authority", "-c", zone.conf(name), at=name)
+
+
+@contextmanager
+def _administrator(zone: Zone, lab: Lab) -> Iterator[_Administrator]:
+    """Connect to the leader. Afterwards, open the gates that the calls have closed."""
+    with zone.client(_Administrator) as client:
+        wait_until(client.is_serving, "writable")
+        client.lab, client.term, client.held = lab, zone.status(zone.leader())["term"], []
+        client.ids["guest"] = lab.share(guests.tiny())
+        try:
+            yield client
+        finally:
+            for gate in client.held:
+                gate.open()
+
+
+def _when_quiet(client: Client) -> dict[str, list[str]]:
+    """Return the outcomes of operations, once they have stopped changing."""
+    before = None
+    while (outcomes := client.outcomes()) != before:
+        before = outcomes
+        time.sleep(_QUIET_SECONDS)
+    return outcomes
+
+
+def _back_up(release: _Release, zone: Zone, leader: str) -> None:
+    """Write the backups, and wait until the archive is as new."""
+    backup = ("onedb", "backup", "-c", zone.conf(leader))
+    zone.run(*backup, "plain.bck", *(["--plain"] if release.has("sealing") else []), at=leader)
+    if release.has("sealing"):
+        zone.run(*backup, "sealed.bck", at=leader)
+    if release.has("archive"):
+        now = datetime.now(UTC).isoformat()
+        wait_until(lambda: (zone.status(leader)["archive"]["until"] or "") > now, "archived")
+    for name in ("plain.bck", "sealed.bck"):
+        if (zone.directory / name).exists():
+            (zone.directory / name).rename(release.folder / name)
+
+
+def _freeze_federation(release: _Release) -> dict[str, Any]:
+    """Pack a master, and a slave that lacks its last user. Return the answers of both."""
+    directory = release.scratch / "federation"
+    master, slave = (release.found(directory / role, 1) for role in ("master", "slave"))
+    with master.running(), slave.running(), ExitStack() as stack:
+        west, east = (stack.enter_context(zone.client(Client)) for zone in (master, slave))
+        token = master.run("onezone", "federation", "invite", "east").strip()
+        auth = ("--master-auth", master.directory / "one_auth")
+        slave.run("onezone", "federation", "join", token, *auth)
+        if refusals := east.fill(Path(__file__).with_name("in_a_slave.txt")):
+            raise BenchmarkError("\n".join(refusals))
+        record = {"slave": east.record("alice:secret", f"alice:{east.ids['token']}")}
+        record["master"] = west.record("alice:secret")
+        slave.stop("server-0")
+        west.call("user.allocate", "late", "secret", "core")
+        master.stop("server-0")
+    zones.pack(directory, release.folder / "federation.tar.xz")
+    return record
