@@ -374,6 +374,7 @@ class World:
 
     def __init__(self, directory, seed):
         self.directory, self.random, self.zones = directory, random.Random(seed), []
+        self.created = []  # also those that a test takes out of ``zones``
         loop = asyncio.get_running_loop()
         self.sources = Sources(
             now=loop.time,
@@ -397,6 +398,7 @@ class World:
 
     def add(self, **settings):
         self.zones.append(Zone(self, len(self.zones), replace(Config(), **settings)))
+        self.created.append(self.zones[-1])
         return self.zones[-1]
 
     async def federate(self, count):
@@ -448,5 +450,5 @@ def simulated(scenario, directory, *arguments, seed=0):
         with asyncio.Runner(loop_factory=_Loop) as runner:
             return runner.run(run())
     finally:
-        for zone in worlds[0].zones:
+        for zone in worlds[0].created:
             zone.database.close()
