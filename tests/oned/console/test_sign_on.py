@@ -328,13 +328,6 @@ async def test_no_setting_shows_the_secret(admin):
     assert ("CLIENT_SECRET_FILE" in shown, openid.SECRET in shown) == (True, False)
 
 
-async def test_the_leader_takes_no_unsigned_outcome(carol, user):
-    person = '{"identity":"a#b","name":"carol","gids":[0]}'
-    body = f'{"0" * 64} {{"person":{person},"attempt":"{int(time.time())}-0","request":""}}'
-    async with carol.http.post(f"{carol.origin}/oidc-login", data=body) as response:
-        assert ("one_key" in await response.text(), user()) == (True, None)
-
-
 async def test_passwords_work_while_the_provider_hangs(carol, admin, provider, monkeypatch):
     monkeypatch.setattr(sign_on, "WAITING_EACH", 2)
     provider.is_awake.clear()

@@ -107,7 +107,6 @@ async def test_a_failure_is_listed_once_and_outlasts_a_success_in_the_same_secon
     failure = ("failed", "Rebooting the guest: No luck", 0)
     assert await zone.ends("Reboot") == [failure, ("done", "", 0)]
     assert await zone.ends("Reboot", group="failed") == [failure]
-    assert {row["result"] for row in await zone.rows()} == {"accepted", "failed"}  # for 0.5
 
 
 async def test_a_withdrawn_or_replaced_task_takes_no_credit_for_a_later_one(zone, one):

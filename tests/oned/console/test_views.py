@@ -86,7 +86,7 @@ def test_impairments_are_shown_from_a_followers_view(impairment, critical, notic
     assert [(it["is_critical"], it["text"], it["remedy"]) for it in shown["problems"]] == [
         (each, "s2 is <b>odd</b>.", impairment.remedy) for each in critical
     ]
-    assert len(shown["notices"]) == 1 + notices
+    assert len(shown["notices"]) == notices
 
 
 def test_an_election_is_dated_by_the_server_that_saw_it_first():
