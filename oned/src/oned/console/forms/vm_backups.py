@@ -61,7 +61,7 @@ class BackUp(VmForm):
             notes[0] += f" The backup settings leave out {', '.join(map(disk_name, left))}."
         if not self.may("backup"):
             notes.append("It runs as a scheduled action, as soon as the zone has room for it.")
-            notes += pauses.notes(self.viewer.call(), self.vm, saved)  # as one.vm.backup warns
+            notes += pauses.notes(self.vm, saved)  # as one.vm.backup warns
         return notes
 
     def call(self) -> ApiCall:
