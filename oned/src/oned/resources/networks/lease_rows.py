@@ -2,8 +2,8 @@
 
 A gap row marks the first free index after a run of leases.
 
-Zones below level 4 keep leases and the cursor in the network's body (``Range.inline``). Those
-leases stay valid until a data migration has moved them to rows.
+A restore holds addresses before the zone is converted. So ``holder`` and ``free`` also know the
+leases that are still in the network's body (``Range.inline``).
 """
 
 from collections.abc import Iterator
@@ -91,15 +91,10 @@ class StoredLeases:
         """Return (index, holder) for each lease, sorted by index."""
         table = shared_leases.ROWS if self.range.is_shared else LEASES
         stored = table.find(self._call.reader, network_id=self._key[0], range_id=self._key[1])
-        leases = [(row[2], row[3]) for row in stored]
-        return sorted((self.range.inline | dict(leases)).items() if self.range.inline else leases)
+        return [(row[2], row[3]) for row in stored]
 
     def pages(self) -> Iterator[list[tuple[int, int]]]:
         """Yield the sorted (index, holder) pairs in pages, between which the caller may pause."""
-        if self.range.inline:
-            leases = self.all()
-            yield from (leases[at : at + PAGE] for at in range(0, len(leases), PAGE))
-            return
         query = _SHARED_AFTER if self.range.is_shared else _AFTER
         last = (-1, 0)
         while True:
@@ -113,7 +108,7 @@ class StoredLeases:
 
     def part(self, start: int, end: int) -> list[tuple[int, int]]:
         """Return a slice of the sorted (index, holder) pairs, if possible without reading all."""
-        if self.range.is_shared or self.range.inline:
+        if self.range.is_shared:
             return self.all()[start:end]
         page = self._call.reader.rows(*_PAGE(*self._key, end - start, start))
         return [(int(index or 0), int(holder or 0)) for index, holder in page]
@@ -122,12 +117,11 @@ class StoredLeases:
         """Return the number of leases. In a shared range, each holder of an address counts."""
         if self.range.is_shared:
             return shared_leases.ROWS.count(self._call.reader, *self._key)
-        # A list may have read the body before a data migration's batch, so both may have a lease.
-        return len(self.all()) if self.range.inline else LEASES.count(self._call.reader, *self._key)
+        return LEASES.count(self._call.reader, *self._key)
 
     def vms(self) -> set[int]:
         """Return the VMs that have a lease, without reading the holds and reservations."""
-        if self.range.is_shared or self.range.inline:
+        if self.range.is_shared:
             return {holder for _, holder in self.all() if holder >= 0}
         return {int(vm or 0) for (vm,) in self._call.reader.rows(*_VMS(*self._key))}
 
@@ -136,7 +130,7 @@ class StoredLeases:
         if self.range.is_shared:
             return max((index for index, _ in self.all()), default=-1)
         ((index,),) = self._call.reader.rows(*_HIGHEST(*self._key))
-        return max([-1 if index is None else int(index), *self.range.inline])
+        return -1 if index is None else int(index)
 
     def holder(self, index: int) -> int | None:
         """Return the holder of an index; None if it is free, or the range is shared."""
@@ -149,8 +143,7 @@ class StoredLeases:
         The leases of a shared range are not found.
         """
         ((index,),) = self._call.reader.rows(*_NEXT_USED(*self._key, start))
-        inline = [at for at in self.range.inline if at >= start]
-        return min(inline if index is None else [int(index), *inline], default=None)
+        return None if index is None else int(index)
 
     def next_index(self) -> int:
         """Return the stored cursor."""
@@ -202,7 +195,7 @@ class LeaseEditor(StoredLeases):
         No free index is ever skipped, but the result may be leased too, so callers repeat this.
         """
         start = index
-        while index in self.range.inline or self._changed.get(index) is not None:
+        while self._changed.get(index) is not None:
             index += 1
         if index > start or self._in_rows(index) is None:
             return index
