@@ -5,6 +5,7 @@ from dataclasses import replace
 from oned.model.accounts.users import User
 from oned.model.audit import describing
 from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error
 from oned.model.common import sealing
 from oned.model.pools import encryption
 from oned.model.pools.objects import PoolObject
@@ -13,10 +14,19 @@ from oned.template import Template
 
 
 def encrypt(model: type[PoolObject], draft: Draft, oid: int) -> None:
-    """Encrypt the secret attributes of an object, which level 1 stored as clear text."""
+    """Encrypt the secret attributes of an object, which level 1 stored as clear text.
+
+    Raises ``Failure`` without the zone's key. A zone of level 1 may never have had one.
+    """
     paths = sealing.encrypted_paths(draft.call, model.KIND)
     if paths and encryption.values(draft.call.load(model, oid).template, paths):
-        # Without former values, a missing or wrong key fails the batch instead of skipping the row.
+        if draft.call.reader.cipher is None:
+            raise internal_error(
+                f"{model.KIND.word} {oid} has a secret to encrypt, and this server has no one_key."
+                " Copy it from another server. If none has one, write the output of"
+                " 'openssl rand -hex 32' to the same file on each server: .one/one_key in ONED_VAR"
+            )
+        # Without former values, a wrong key fails the batch instead of skipping the row.
         sealing.seal(draft, model.KIND, draft.edit(model, oid).template, old=Template())
 
 

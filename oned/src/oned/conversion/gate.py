@@ -23,15 +23,17 @@ Those that encrypt credentials are not among them: a zone that serves starts the
 DECISIONS = frozenset({"convert_batch", "open_check", "note_slice", "note_hosts"})
 """The leader's decisions that a closed zone stores: its batches, and the evidence of a revert."""
 
+_OF_SERVERS = ("one.zone.raftstatus", "one.zone.restartserver", "one.zone.transferleader")
 _OF_STANDBY = ("one.zone.", "one.zonepool.", "one.system.")
 
 
 def admits(method: str, *, is_read_only: bool) -> bool:
     """Return True if a closed zone takes a client's call of ``method``.
 
-    Only a read-only zone takes any. It cannot convert itself, so it must be possible to promote it.
+    Its servers can be restarted in turn. A read-only zone cannot convert itself, so it takes all
+    calls about the zone, which include its promotion.
     """
-    return is_read_only and method.startswith(_OF_STANDBY)
+    return method in _OF_SERVERS or (is_read_only and method.startswith(_OF_STANDBY))
 
 
 def unfinished(reader: Reader) -> list[Progress]:

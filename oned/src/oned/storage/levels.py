@@ -6,12 +6,15 @@ closed zone writes to such a table, which is then no longer omitted.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, Protocol
 
 from oned.base.constants import LEVEL
+from oned.base.errors import StorageError
 from oned.model.tables.entry import Value
 from oned.model.tables.levels import FIRST, LATEST
 from oned.storage import tables
+from oned.storage.engine import DriverError
 
 __all__ = ["FIRST", "LATEST", "Source", "level", "replicated"]
 
@@ -37,6 +40,12 @@ def replicated(connection: Source) -> list[str]:
     return [
         name
         for name in tables.REPLICATED
-        if tables.LEVELS.get(name, FIRST) <= reached
-        or connection.execute(f"SELECT 1 FROM {name} LIMIT 1").fetchone()  # noqa: S608
+        if tables.LEVELS.get(name, FIRST) <= reached or _has_rows(connection, name)
     ]
+
+
+def _has_rows(connection: Source, table: str) -> bool:
+    """Return True if a table has a row. A database that an earlier release left may lack it."""
+    with suppress(DriverError, StorageError):
+        return connection.execute(f"SELECT 1 FROM {table} LIMIT 1").fetchone() is not None  # noqa: S608
+    return False

@@ -546,7 +546,7 @@ def _add_record(call: Call, event: CallEvent | None) -> int:
 def check_zone(services: TransactionServices, method: Method, zone: ZoneState) -> None:
     """Raise ``Failure`` if the zone is closed, disabled or read-only, and that forbids a method."""
     if zone.is_closed and not (zone.is_read_only or method.name in gate.DECISIONS):
-        services.check_open()
+        services.check_open(method.name)
     if zone.is_disabled and not method.when_disabled:
         raise zone_disabled()
     if zone.is_read_only and method.name not in standby.ALLOWED:

@@ -201,7 +201,7 @@ class TransactionServices:
             obstacle = f"The last attempt failed: {self.conversion_error}"
         return gate.reason(database.reader, obstacle)
 
-    def check_open(self, method: str = "") -> None:
+    def check_open(self, method: str) -> None:
         """Raise a transient ``Failure`` if the zone is closed to a client's call of ``method``."""
         zone = self.zone.value
         if zone.is_closed and not gate.admits(method, is_read_only=zone.is_read_only):

@@ -26,7 +26,8 @@ stops within the sum of the three times above."""
 def leading_term(status: Mapping[str, Any]) -> int | None:
     """Return the term in which a server with this ``/status`` leads an active zone, or None."""
     leads = status.get("state") in ("leader", "solo") and status["serving"]
-    return status["term"] if leads and status["activation"] == "active" else None
+    is_active = leads and status["activation"] == "active" and not status.get("closed")
+    return status["term"] if is_active else None
 
 
 def run_while_leading(admin: AdminSettings, command: Sequence[str]) -> int:

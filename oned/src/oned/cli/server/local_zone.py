@@ -59,7 +59,8 @@ def leads(status: Status) -> bool:
     """Return True if a server's ``/status`` says that it serves calls, as leader or
     unreplicated.
     """
-    return bool(status.get("serving")) and status.get("state") in {"leader", "solo"}
+    is_open = bool(status.get("serving")) and not status.get("closed")
+    return is_open and status.get("state") in {"leader", "solo"}
 
 
 def follows(status: Status) -> bool:
