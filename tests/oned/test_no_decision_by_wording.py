@@ -17,8 +17,8 @@ MESSAGE = re.compile(r"(\w+\.)*(error|finding|problem|reason|refusal|warning)(\.
 """Names that may hold a code instead. They may be compared, but not searched."""
 PHRASE = re.compile(r"(?!SELECT|INSERT|UPDATE|REPLACE).*\b[A-Za-z][a-z]+:? [a-z]{2}")
 SEARCHES = {"startswith", "endswith", "find", "index", "match", "fullmatch", "search", "partition"}
-EXEMPT = re.compile(r"agent/|(.*/)?compat[/.]|model/calls/opennebula_failures.py")
-"""The fallbacks for earlier releases, and the agent, which reads the errors of other programs."""
+EXEMPT = re.compile(r"agent/|model/calls/opennebula_failures.py")
+"""These read the errors of other programs."""
 
 ALLOWED = {
     "oned/src/oned": {
@@ -32,9 +32,11 @@ ALLOWED = {
         "cli/server/draining.py": (1, "it avoids repeating a text"),
         "federation/forwarding.py": (1, "it looks for the warning that it has just added"),
         "importing/settings.py": (1, "it shortens a text for display"),
+        "model/activation.py": (1, "an old row has a reason without a code"),
         "model/common/dangling.py": (2, "see MARKERS"),
         "node/peer_handler.py": (1, "the phrase is a code"),
         "node/recovery.py": (1, "it avoids repeating a text"),
+        "resources/images/model.py": (1, "an old image has an error without a code"),
         "resources/images/uploads.py": (1, "the phrase is a code"),
         "resources/problems/hardware.py": (1, "it shortens a text for display"),
         "resources/reactions/fencing/jobs.py": (1, "see MARKERS"),

@@ -24,7 +24,7 @@ def encrypt(model: type[PoolObject], draft: Draft, oid: int) -> None:
             raise internal_error(
                 f"{model.KIND.word} {oid} has a secret to encrypt, and this server has no one_key."
                 " Copy it from another server. If none has one, write the output of"
-                " 'openssl rand -hex 32' to the same file on each server: .one/one_key in ONED_VAR"
+                " 'openssl rand -hex 32' to one_key beside one_auth, the same on each server"
             )
         # Without former values, a wrong key fails the batch instead of skipping the row.
         sealing.seal(draft, model.KIND, draft.edit(model, oid).template, old=Template())

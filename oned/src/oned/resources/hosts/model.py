@@ -97,7 +97,6 @@ class Host(PoolObject):
             *(ids("vms"), TEMPLATE, constant("MONITORING")),
         ),
         taken_by="HOST",
-        level=2,
         shared=False,
     )
 
