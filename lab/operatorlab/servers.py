@@ -10,11 +10,14 @@ import ssl
 import time
 import xmlrpc.client
 from dataclasses import dataclass, field
+from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
 import aiohttp
 from aiohttp import web
+
+from onezone_operator.zone.failures import KIND_HEADER
 
 __all__ = ["Servers"]
 
@@ -127,7 +130,7 @@ class Servers:
         knows = server in ids
         commit = int(time.monotonic())  # A zone's log grows even while nobody calls it.
         report: dict[str, Any] = {
-            "version": "0.1.0",
+            "version": version("onezone-operator"),
             "name": server,
             "zone_uuid": zone.uuid if knows else "",
             "server_id": ids.get(server),
@@ -181,7 +184,8 @@ class Servers:
         session = own if parameters[0].startswith("oneadmin:") else parameters[0]
         call = xmlrpc.client.dumps((session, *parameters[1:]), method)
         async with aiohttp.request("POST", url, data=call) as answer:
-            return web.Response(body=await answer.read(), content_type="text/xml")
+            headers = {key: it for key, it in answer.headers.items() if key.startswith("X-One-")}
+            return web.Response(body=await answer.read(), content_type="text/xml", headers=headers)
 
     def _transfer(self, zone: _Zone, server_id: int) -> web.Response:
         others = [each for each in zone.members if each.is_voter and each.name != zone.leader]
@@ -198,4 +202,5 @@ def _contact(zone: _Zone, name: str) -> float:
 
 def _answer(success: bool, value: Any) -> web.Response:
     body = xmlrpc.client.dumps(([success, value, 0],), methodresponse=True)
-    return web.Response(text=body, content_type="text/xml")
+    headers = {} if success else {KIND_HEADER: "refused"}
+    return web.Response(text=body, content_type="text/xml", headers=headers)

@@ -215,9 +215,3 @@ def test_names_are_found_in_expressions(expression: str, names: set[str]):
 
 def test_a_name_that_nobody_exports_is_found():
     assert exports("rate(oned_calls_totals[5m])") == {"oned_calls_totals"}
-
-
-def test_the_old_name_of_an_alert_fires_like_the_new_one():
-    old, new = ALERTS["OneZoneCertificateEndsSoon"], ALERTS["OneZoneCertificateExpiresSoon"]
-    for key in ("expr", "for", "labels"):
-        assert old[key] == new[key]

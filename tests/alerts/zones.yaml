@@ -508,43 +508,20 @@ tests:
       - expr: ALERTS{alertname="OneZoneOrderStuck", alertstate="firing"}
         eval_time: 19m
         exp_samples: []
-  - name: "OneZoneArchiveFailing fires when the log is late, across a change of leader"
-    interval: 1m
+  - name: "OneZoneArchiveFailing fires once the problem has lasted"
+    interval: 15s
     input_series:
-      - series: 'oned_archive_lag_seconds{namespace="n", pod="z-0", zone="z"}'
-        values: '70+60x3 0x6'
-      - series: 'oned_archive_lag_seconds{namespace="n", pod="z-1", zone="z"}'
-        values: '0x3 310+60x6'
+      - series: 'oned_problem{name="archive", severity="degraded", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x80'
     promql_expr_test:
       - expr: ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing"}
-        eval_time: 7m
-        exp_samples:
-          - labels: 'ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
-            value: 1
-  - name: "OneZoneArchiveFailing fires when no base can be taken"
-    interval: 1m
-    input_series:
-      - series: 'oned_archive_lag_seconds{namespace="n", pod="z-0", zone="z"}'
-        values: '5x10'
-      - series: 'oned_archive_failing{namespace="n", part="base", pod="z-0", zone="z"}'
-        values: '1x10'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing"}
-        eval_time: 7m
-        exp_samples:
-          - labels: 'ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
-            value: 1
-  - name: "OneZoneArchiveFailing does not fire for an outage of two minutes"
-    interval: 1m
-    input_series:
-      - series: 'oned_archive_lag_seconds{namespace="n", pod="z-0", zone="z"}'
-        values: '5 65 125 5x10'
-      - series: 'oned_archive_failing{namespace="n", part="log", pod="z-0", zone="z"}'
-        values: '0 1 1 0x10'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing"}
-        eval_time: 7m
+        eval_time: 270s
         exp_samples: []
+      - expr: ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing"}
+        eval_time: 6m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
   - name: "OneZoneArchiveGap fires for a recent gap"
     interval: 1m
     input_series:
@@ -574,136 +551,76 @@ tests:
       - expr: ALERTS{alertname="OneZoneArchiveGap", alertstate="firing"}
         eval_time: 65m
         exp_samples: []
-  - name: "OneZoneStandbyNotFollowing fires for an archive that cannot be applied"
-    interval: 1m
+  - name: "OneZoneStandbyNotFollowing fires once the problem has lasted"
+    interval: 15s
     input_series:
-      - series: 'oned_standby_failing{namespace="n", pod="z-0", zone="z"}'
-        values: '1x10'
-      - series: 'oned_standby_lag_seconds{namespace="n", pod="z-0", zone="z"}'
-        values: '10x10'
+      - series: 'oned_problem{name="standby", severity="degraded", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x80'
     promql_expr_test:
       - expr: ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing"}
-        eval_time: 8m
-        exp_samples:
-          - labels: 'ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
-            value: 1
-  - name: "OneZoneStandbyNotFollowing fires for an archive that no longer advances"
-    interval: 1m
-    input_series:
-      - series: 'oned_standby_failing{namespace="n", pod="z-0", zone="z"}'
-        values: '0x15'
-      - series: 'oned_standby_lag_seconds{namespace="n", pod="z-0", zone="z"}'
-        values: '10+60x15'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing"}
-        eval_time: 12m
-        exp_samples:
-          - labels: 'ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
-            value: 1
-  - name: "OneZoneStandbyNotFollowing does not fire for a standby that has started again after two minutes"
-    interval: 1m
-    input_series:
-      - series: 'oned_standby_failing{namespace="n", pod="z-0", zone="z"}'
-        values: '1 1 1 0x10'
-      - series: 'oned_standby_lag_seconds{namespace="n", pod="z-0", zone="z"}'
-        values: '10 70 130 10x10'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing"}
-        eval_time: 8m
+        eval_time: 270s
         exp_samples: []
-  - name: "OneZoneInactive fires for a zone that stays inactive"
-    interval: 1m
+      - expr: ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing"}
+        eval_time: 6m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneInactive fires once the problem has lasted"
+    interval: 15s
     input_series:
-      - series: 'oned_zone_inactive{namespace="n", pod="z-0", zone="z"}'
-        values: '1x20'
+      - series: 'oned_problem{name="inactive", severity="degraded", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x80'
     promql_expr_test:
       - expr: ALERTS{alertname="OneZoneInactive", alertstate="firing"}
-        eval_time: 18m
+        eval_time: 870s
+        exp_samples: []
+      - expr: ALERTS{alertname="OneZoneInactive", alertstate="firing"}
+        eval_time: 16m
         exp_samples:
           - labels: 'ALERTS{alertname="OneZoneInactive", alertstate="firing", namespace="n", zone="z", severity="warning"}'
             value: 1
-  - name: "OneZoneInactive does not fire for a zone that is activated after five minutes"
-    interval: 1m
+  - name: "OneZoneTakeoverReported fires once the problem has lasted"
+    interval: 15s
     input_series:
-      - series: 'oned_zone_inactive{namespace="n", pod="z-0", zone="z"}'
-        values: '1x5 0x15'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneInactive", alertstate="firing"}
-        eval_time: 18m
-        exp_samples: []
-  - name: "OneZoneTakeoverReported fires for a word that stands"
-    interval: 1m
-    input_series:
-      - series: 'oned_zone_takeover_reported{namespace="n", pod="z-0", zone="z"}'
-        values: '1x5'
+      - series: 'oned_problem{name="takeover", severity="critical", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x80'
     promql_expr_test:
       - expr: ALERTS{alertname="OneZoneTakeoverReported", alertstate="firing"}
-        eval_time: 3m
+        eval_time: 30s
+        exp_samples: []
+      - expr: ALERTS{alertname="OneZoneTakeoverReported", alertstate="firing"}
+        eval_time: 2m
         exp_samples:
           - labels: 'ALERTS{alertname="OneZoneTakeoverReported", alertstate="firing", namespace="n", zone="z", severity="critical"}'
             value: 1
-  - name: "OneZoneTakeoverReported does not fire for a word that is confirmed at once"
-    interval: 1m
+  - name: "OneZoneFederationLagging fires once the problem has lasted"
+    interval: 15s
     input_series:
-      - series: 'oned_zone_takeover_reported{namespace="n", pod="z-0", zone="z"}'
-        values: '1 0x5'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneTakeoverReported", alertstate="firing"}
-        eval_time: 3m
-        exp_samples: []
-  - name: "OneZoneFederationLagging fires for a slave without contact"
-    interval: 1m
-    input_series:
-      - series: 'oned_federation_silence_seconds{namespace="n", pod="z-0", zone="z"}'
-        values: '5+60x10'
+      - series: 'oned_problem{name="federation", severity="degraded", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x80'
     promql_expr_test:
       - expr: ALERTS{alertname="OneZoneFederationLagging", alertstate="firing"}
-        eval_time: 8m
+        eval_time: 270s
+        exp_samples: []
+      - expr: ALERTS{alertname="OneZoneFederationLagging", alertstate="firing"}
+        eval_time: 6m
         exp_samples:
           - labels: 'ALERTS{alertname="OneZoneFederationLagging", alertstate="firing", namespace="n", zone="z", severity="warning"}'
             value: 1
-  - name: "OneZoneFederationLagging fires for a slave that stays behind"
-    interval: 1m
+  - name: "OneZoneFederationWaiting fires once the problem has lasted"
+    interval: 15s
     input_series:
-      - series: 'oned_federation_lag_changes{namespace="n", pod="z-0", zone="z"}'
-        values: '5000x10'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneFederationLagging", alertstate="firing"}
-        eval_time: 8m
-        exp_samples:
-          - labels: 'ALERTS{alertname="OneZoneFederationLagging", alertstate="firing", namespace="n", zone="z", severity="warning"}'
-            value: 1
-  - name: "OneZoneFederationLagging does not fire for an outage of two minutes"
-    interval: 1m
-    input_series:
-      - series: 'oned_federation_silence_seconds{namespace="n", pod="z-0", zone="z"}'
-        values: '5 65 125 5x10'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneFederationLagging", alertstate="firing"}
-        eval_time: 8m
-        exp_samples: []
-  - name: "OneZoneFederationWaiting fires for a master that keeps waiting"
-    interval: 1m
-    input_series:
-      - series: 'oned_federation_waiting{namespace="n", pod="z-0", zone="z"}'
-        values: '1x10'
-      - series: 'oned_federation_waiting{namespace="n", pod="z-1", zone="z"}'
-        values: '0x10'
+      - series: 'oned_problem{name="federation_waiting", severity="critical", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x80'
     promql_expr_test:
       - expr: ALERTS{alertname="OneZoneFederationWaiting", alertstate="firing"}
-        eval_time: 8m
+        eval_time: 270s
+        exp_samples: []
+      - expr: ALERTS{alertname="OneZoneFederationWaiting", alertstate="firing"}
+        eval_time: 6m
         exp_samples:
           - labels: 'ALERTS{alertname="OneZoneFederationWaiting", alertstate="firing", namespace="n", zone="z", severity="critical"}'
             value: 1
-  - name: "OneZoneFederationWaiting does not fire for a slave that answers after two minutes"
-    interval: 1m
-    input_series:
-      - series: 'oned_federation_waiting{namespace="n", pod="z-0", zone="z"}'
-        values: '1 1 1 0x10'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneFederationWaiting", alertstate="firing"}
-        eval_time: 8m
-        exp_samples: []
   - name: "OneZoneHostDown fires after 5 minutes"
     interval: 1m
     input_series:
@@ -1018,30 +935,6 @@ tests:
     promql_expr_test:
       - expr: ALERTS{alertname="OneZonePasswordsGuessed", alertstate="firing"}
         eval_time: 12m
-        exp_samples: []
-  - name: "OneZoneCertificateEndsSoon fires for a certificate that ends in 5 days"
-    interval: 15s
-    input_series:
-      - series: 'oned_certificate_not_after_seconds{which="api", namespace="n", pod="z-0", zone="z"}'
-        values: '432000+0x120'
-      - series: 'oned_certificate_not_before_seconds{which="api", namespace="n", pod="z-0", zone="z"}'
-        values: '-31104000+0x120'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneCertificateEndsSoon", alertstate="firing"}
-        eval_time: 20m
-        exp_samples:
-          - labels: 'ALERTS{alertname="OneZoneCertificateEndsSoon", alertstate="firing", which="api", namespace="n", pod="z-0", zone="z", severity="critical"}'
-            value: 1
-  - name: "OneZoneCertificateEndsSoon does not fire for one that ends in 20 days"
-    interval: 15s
-    input_series:
-      - series: 'oned_certificate_not_after_seconds{which="api", namespace="n", pod="z-0", zone="z"}'
-        values: '1728000+0x120'
-      - series: 'oned_certificate_not_before_seconds{which="api", namespace="n", pod="z-0", zone="z"}'
-        values: '-29808000+0x120'
-    promql_expr_test:
-      - expr: ALERTS{alertname="OneZoneCertificateEndsSoon", alertstate="firing"}
-        eval_time: 20m
         exp_samples: []
   - name: "OneZoneServerImpaired fires for each impairment that lasts"
     interval: 15s

@@ -1,11 +1,11 @@
-"""A StatefulSet of 0.6 gets the new startup on a real API server, and its pods keep running."""
+"""A stored StatefulSet gets the new startup on a real API server, and its pods keep running."""
 
 import pytest
 
 from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import wait_until
 from onezone_operator import naming
-from onezone_operator.resources.startup import with_former_startup
+from onezone_operator.resources.startup import FORMER_VARIABLE, with_former_startup
 
 
 @pytest.mark.parametrize("origin", ["upgraded", "restored"])
@@ -40,7 +40,7 @@ def test_no_pod_is_replaced(lab: Lab, origin: str):
             lab.api.request("DELETE", f"/api/v1/namespaces/{origin}/pods?gracePeriodSeconds=0")
         return False
 
-    wait_until(is_recreated, "a pod as 0.6 made it")
+    wait_until(is_recreated, "a pod with the former startup")
     binding = {"metadata": {"name": "zone-0"}, "target": {"name": "node"}}
     lab.api.request("POST", f"{pod}/binding", binding)
     uid = lab.api.request("GET", pod)["metadata"]["uid"]
@@ -56,6 +56,7 @@ def test_no_pod_is_replaced(lab: Lab, origin: str):
         wait_until(is_updated, "the new startup probe")
         lab.wait_until_at_rest(operator, origin, "zone")
         assert lab.api.request("GET", pod)["metadata"]["uid"] == uid
+        assert FORMER_VARIABLE not in str(lab.api.request("GET", f"{workloads}/zone")["spec"])
     finally:
         lab.end(operator)
         lab.api.request("DELETE", f"{ZONES}/namespaces/{origin}/onezones")

@@ -32,7 +32,6 @@ LOGS = HERE / "logs"
 KILLS = 3
 SOAK_STEPS = 3
 SOAK_SEED = 1
-FORMER_RELEASE = "451b6f1"
 LOG_LINES = 3000
 DEFAULT_LIMIT = 300
 
@@ -44,8 +43,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--repeat", type=int, default=1, help="faults under clients without timeouts")
     parser.addoption("--soak-steps", type=int, default=SOAK_STEPS, help="of test_soak.py")
     parser.addoption("--soak-seed", type=int, default=SOAK_SEED, help="decides the steps")
-    parser.addoption("--soak-release", help="a commit whose daemon is soaked, for comparison")
-    parser.addoption("--former-release", default=FORMER_RELEASE, help="a commit without levels")
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -25,7 +25,6 @@ from tools.envs import clusters
 
 pytestmark = [timeouts.limit(900), pytest.mark.alone]
 
-FORMER = "0.6"
 CHART = "onezone-operator"
 ZONE = onezones.Zone(clusters.NAMESPACE, "zone")
 SINGLE = onezones.Zone(clusters.NAMESPACE, "single")
@@ -62,8 +61,8 @@ def tool(
     except NotBuilt as error:
         pytest.skip(str(error))
     folder, present = tmp_path_factory.mktemp("gitops"), images.build()
-    load_both_releases(cluster, present, FORMER, folder)
-    history.extract(history.RELEASES[FORMER], folder, "charts")
+    load_both_releases(cluster, present, folder)
+    history.extract(history.LAST_RELEASE, folder, "charts")
     with contextlib.ExitStack() as stack:
         stack.callback(clusters.install_operator, present)
         stack.callback(uninstall)
@@ -120,7 +119,7 @@ def test_install(tool: Tool) -> None:
     tool.wait_until("operator", "Healthy")
     tool.wait_until("zones", "Healthy")
     assert ZONE.get()["status"]["readyServers"] == "1/1"
-    assert f":{FORMER}." in image_of(ZONE)
+    assert f":{history.LAST_RELEASE}." in image_of(ZONE)
     assert tool.drift() == []
     ZONE.python(ZONE.leader(), WRITE_DOCUMENT)
 

@@ -1,4 +1,4 @@
-"""A newer chart with a newer operator, and back again; and the way from earlier releases to here.
+"""A newer chart with a newer operator, and back again; and the way from the previous release.
 
 What docs/how-to/upgrade.md tells users to type is what runs here.
 """
@@ -19,21 +19,18 @@ import yaml
 
 from lab import history
 from oned.model.tables.levels import Level
+from onezone_operator.reconcile.servers.upgrade import FLOOR
 from tests.e2e import clients, https, kube, onezones, timeouts
 from tests.e2e.releases import TAG, image_of, load_both_releases, retag
 from tests.e2e.writer import Writer
-from tests.e2e.zones_with_buckets import ask
 from tools.artifacts import images
 from tools.envs import clusters
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
 PAGE = (kube.ROOT / "docs" / "how-to" / "upgrade.md").read_text()
-NEWER = "0.7.999"
-LEVELS = {"0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7}
-"""The releases that are upgraded from, with their zone levels."""
+NEWER = "0.8.999"
 AUDIT_DAYS = 7
-FINALIZERS = "onezones.onezone.dev/finalizers"
 MARK = "example.org/upgrade"
 """An annotation of the leader Service, that the spec asks for."""
 WHERE = ("-n", clusters.NAMESPACE)
@@ -195,29 +192,24 @@ def test_newer_and_back_without_a_restart(
     client.assert_nothing_lost(zone)
 
 
-@pytest.fixture(params=LEVELS)
+@pytest.fixture
 def release(
     cluster: clusters.Cluster,
     nodes: None,
     namespace: str,
     tmp_path: Path,
-    request: pytest.FixtureRequest,
 ) -> Iterator[str]:
-    """An earlier release's CRDs, chart and operator, which manages only this test's namespace."""
+    """The previous release's CRDs, chart and operator, which manages only this namespace."""
     present = images.build()
-    load_both_releases(cluster, present, request.param, tmp_path)
-    history.extract(history.RELEASES[request.param], tmp_path, "charts", "crds")
+    load_both_releases(cluster, present, tmp_path)
+    history.extract(history.LAST_RELEASE, tmp_path, "charts", "crds")
     slowly = {"seconds": timeouts.OPERATOR_READY}
     kube.run("helm", "uninstall", clusters.RELEASE, *WHERE, "--wait", **slowly)
     try:
         kube.kubectl("apply", "--server-side", "--force-conflicts", "-f", tmp_path / "crds")
         install = ("helm", "install", clusters.RELEASE, tmp_path / "charts" / "onezone-operator")
         kube.run(*install, *WHERE, "--set", f"watchNamespaces={{{namespace}}}", "--wait", **slowly)
-        # The cluster has OwnerReferencesPermissionEnforcement, which 0.3's chart does not cover.
-        create, account = ("-n", namespace, "create"), f"{clusters.NAMESPACE}:{clusters.RELEASE}"
-        kube.kubectl(*create, "role", "owner", "--verb=update", f"--resource={FINALIZERS}")
-        kube.kubectl(*create, "rolebinding", "owner", "--role=owner", f"--serviceaccount={account}")
-        yield request.param
+        yield history.LAST_RELEASE
     finally:
         clusters.install_operator(present)
 
@@ -279,34 +271,20 @@ def check_audit(zone: onezones.Zone, written: set[int]) -> None:
     assert sorted(recorded) == sorted(written)
 
 
-def allow_skipping(blocked: onezones.Zone, other: onezones.Zone) -> None:
-    """See that a rollout that skips a minor version is blocked, and override that in both zones."""
-    blocked.wait_until_waiting_for("UpgradeBlocked", timeouts.OPERATOR_READY)
-    assert not image_of(blocked).endswith(TAG)
-    (annotation,) = re.findall(r"`(\S+)=VERSION`", PAGE)
-    zones = ("onezone", blocked.name, other.name)
-    kube.kubectl("-n", blocked.namespace, "annotate", *zones, f"{annotation}={TAG}")
-
-
 @timeouts.limit(1800)
-def test_from_an_earlier_release(namespace: str, release: str) -> None:
+def test_from_the_previous_release(namespace: str, release: str) -> None:
     """One zone follows the chart's image. The other names its own, and is left alone until then.
 
-    After the upgrade from the last release, the first one is switched to HTTPS.
+    No call of a client that never retries fails. Afterwards the first zone is switched to HTTPS.
     """
     manifest = onezones.example("three-servers")
-    del manifest["spec"]["protectCredentials"]  # Earlier releases do not support it.
     following = onezones.declare(namespace, manifest | {"metadata": {"name": "following"}}, 3)
-    manifest["spec"]["image"] = f"{images.REPOSITORY}/oned:{release}.0-dev"
+    manifest["spec"]["image"] = f"{images.REPOSITORY}/oned:{release}.0"
     pinned = onezones.declare(namespace, manifest, 3)
     zones = (following, pinned)
     for zone in zones:
         zone.wait_until_ready(3, timeouts.ZONE_READY * 2)
-        assert versions(zone) == {(release, LEVELS[release])}
-    assert ("Reconciled" in str(pinned.get())) == (release != "0.3")
-    ask(namespace, "failed", zoneRef={"name": pinned.name})
-    wait = ("-n", namespace, "wait", "--timeout=50s", "onezonebackup/failed")
-    kube.kubectl(*wait, "--for=condition=Succeeded=false")
+        assert versions(zone) == {(release, FLOOR)}
     state = State.of(pinned)
 
     with ExitStack() as stack:
@@ -318,8 +296,6 @@ def test_from_an_earlier_release(namespace: str, release: str) -> None:
         plain = stack.enter_context(Writer(following))
         kube.step("upgrading the operator")
         upgrade_operator(clusters.CHART)
-        if release != max(LEVELS):
-            allow_skipping(following, pinned)
         # Until the new operator has the Lease, Reconciled is the former one's word.
         kube.wait_until(
             "the rollout has begun",
@@ -331,7 +307,6 @@ def test_from_an_earlier_release(namespace: str, release: str) -> None:
         pinned.wait_until_reconciled()
         kept = State.of(pinned)
         assert (kept.pods, kept.generation) == (state.pods, state.generation)
-        kube.kubectl(*wait, "--for=condition=Stalled")
 
         kube.step("upgrading the pinned zone")
         *patch, change = documented("kubectl patch")
@@ -351,5 +326,4 @@ def test_from_an_earlier_release(namespace: str, release: str) -> None:
     for zone, writer in writers.items():
         assert not writer.failed
         writer.assert_nothing_lost(zone)
-    if release == max(LEVELS):
-        check_audit(following, set(switch_to_https(following).written))
+    check_audit(following, set(switch_to_https(following).written))

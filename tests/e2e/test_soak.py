@@ -5,15 +5,12 @@ The seed is printed: the same seed takes the same steps.
 
 import random
 from collections import Counter
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.e2e import kube, onezones, timeouts
-from tests.e2e.releases import former_image, image_of
 from tests.e2e.writer import Writer
-from tools.envs import clusters
 
 pytestmark = timeouts.limit(4 * 3600)
 
@@ -105,17 +102,11 @@ def assert_databases_equal(zone: onezones.Zone) -> None:
     kube.wait_until("all databases are equal", equal, timeouts.CATCH_UP)
 
 
-def test_no_acknowledged_write_is_lost(
-    cluster: clusters.Cluster, namespace: str, tmp_path: Path, request: pytest.FixtureRequest
-) -> None:
+def test_no_acknowledged_write_is_lost(namespace: str, request: pytest.FixtureRequest) -> None:
     """Sizes, rolls and kills; in the end all servers hold the same."""
     steps = request.config.getoption("--soak-steps", default=3)
     seed = request.config.getoption("--soak-seed", default=1)
     manifest = onezones.example("three-servers")
-    if commit := request.config.getoption("--soak-release", default=None):
-        present = image_of(request.getfixturevalue("zone"))
-        manifest["spec"]["image"] = former_image(cluster, present, commit, tmp_path)
-        del manifest["spec"]["protectCredentials"]  # Earlier releases do not support it.
     zone = onezones.make(namespace, manifest, 3)
     taking = Steps(zone, seed)
     kube.step(f"soak: {steps} steps of seed {seed}")

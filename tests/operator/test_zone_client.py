@@ -69,7 +69,8 @@ async def server(unused_tcp_port_factory, monkeypatch):
         parameters, method = xmlrpc.client.loads(await request.read())
         calls.append((method, *parameters))
         text = xmlrpc.client.dumps((answers["call"],), methodresponse=True)
-        return web.Response(text=text, content_type="text/xml")
+        headers = {} if answers["call"][0] else {"X-One-Failure": "refused"}
+        return web.Response(text=text, content_type="text/xml", headers=headers)
 
     application = web.Application()
     application.add_routes([web.get("/status", status), web.post("/RPC2", call)])
@@ -122,6 +123,16 @@ async def test_a_leader_is_kept_and_released(server, client):
         ("one.zone.transferleader", "oneadmin:x", 0, 2, "clock,cpu"),
         ("one.zone.releaseleader", "oneadmin:x", 0),
     ]
+
+
+async def test_data_migrations_are_read(server, client):
+    calls, answers = server
+    answers["call"] = [True, "<MIGRATIONS><MIGRATION><NAME>a</NAME></MIGRATION></MIGRATIONS>", 0]
+    assert await client.read_data_migrations(HERE, "oneadmin:x") == ("a",)
+    assert calls == [("one.zone.migrations", "oneadmin:x", 0)]
+    answers["call"] = [True, 7, 0]
+    with pytest.raises(ZoneError, match="unreadable"):
+        await client.read_data_migrations(HERE, "oneadmin:x")
 
 
 async def test_servers_are_added_and_deleted(server, client):
@@ -214,10 +225,10 @@ def test_answers_that_are_none(body):
         decode_answer(body)
 
 
-def test_fault_is_a_refusal():
+def test_a_fault_has_the_kind_of_its_header():
     body = xmlrpc.client.dumps(xmlrpc.client.Fault(-503, "no such method")).encode()
     with pytest.raises(ZoneRefused, match="no such method"):
-        decode_answer(body)
+        decode_answer(body, {"X-One-Failure": "refused"})
 
 
 @pytest.mark.parametrize(

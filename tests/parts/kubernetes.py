@@ -56,8 +56,8 @@ KUBERNETES = (
     ),
     on_kind(
         "kind-upgrade",
-        "upgrades of the operator and of zones from earlier releases, and the way back",
-        files("tests/e2e", "former_release operator_upgrade"),
+        "upgrades of the operator and of zones from the previous release, and the way back",
+        files("tests/e2e", "operator_upgrade"),
         inputs=(*CLUSTER, *ZONE),
     ),
     on_kind(

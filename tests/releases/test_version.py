@@ -17,7 +17,7 @@ from oned import __version__
 from oned.manual import pages
 from oned.model.tables.levels import LATEST
 from onezone_operator.config import Settings
-from onezone_operator.reconcile.servers.upgrade import LOG_FORMATS, ZONE_LEVELS, Version
+from onezone_operator.reconcile.servers.upgrade import ZONE_LEVELS, Version
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "charts" / "onezone-operator"
@@ -81,7 +81,6 @@ def test_the_table_of_releases_has_this_version():
 
 def test_the_operator_knows_this_release():
     version = Version.parse(__version__)
-    assert (version.major, version.minor) in LOG_FORMATS
     assert ZONE_LEVELS[version.major, version.minor] == LATEST
 
 

@@ -156,6 +156,9 @@ reasons:
   CompanionNotStarting:
     means: A pod of FireEdge or OneFlow has not become ready, or has not ended, for ten minutes.
     do: 'Correct the image or its settings: [Sunstone and OneFlow](../how-to/sunstone.md#on-kubernetes).'
+  Converting:
+    means: The zone converts the data of an earlier release, and serves no calls until it is done. The operator neither replaces nor restarts a server meanwhile.
+    do: Wait. The message says what the leader waits for.
   CopyNotOpened:
     means: The volumes or Secrets come from another namespace or OneZone, so the servers are fenced.
     do: '[Open the copy](../how-to/velero-and-volume-snapshots.md#inspect-a-copy), or delete it.'
@@ -249,12 +252,9 @@ reasons:
   LeadsToLeader:
     means: The leader Service routes to the leader.
     do: Nothing.
-  LevelNotHeld:
-    means: "The zone's only server runs a release whose level cannot be held: there would be no way back."
-    do: '[Upgrade with three servers, or without `holdLevel`](../how-to/upgrade.md#roll-back-a-zone).'
   LevelTooLow:
-    means: A change of `spec.tls` needs a higher zone level.
-    do: '[Upgrade all servers, and release `holdLevel`](../how-to/upgrade.md).'
+    means: A change of `spec.tls` waits, because the servers are older than 0.7, or the zone's level is held below 8.
+    do: '[Upgrade the zone, or release `holdLevel`](../how-to/upgrade.md).'
   LoginRefused:
     means: The zone refuses oneadmin's password in the Secret.
     do: "Correct the Secret, or [reset the password](../how-to/passwords.md#reset-oneadmins-lost-password)."
@@ -509,8 +509,11 @@ reasons:
     means: Everything matches the spec.
     do: Nothing.
   UpgradeBlocked:
-    means: There is no upgrade path to this version.
-    do: 'Upgrade in steps: [Upgrade](../how-to/upgrade.md#supported-upgrade-paths).'
+    means: The running servers cannot get this image, and keep theirs.
+    do: 'Do what the message says: [hibernate the zone to upgrade it, or release its level](../how-to/upgrade.md#supported-upgrade-paths).'
+  UpgradeWaiting:
+    means: A rolling upgrade waits until the zone has level 8, and its leader confirms that no data migration is running.
+    do: Wait. `onezone migrations` shows the progress.
   VolumeGrowing:
     means: A volume is being expanded.
     do: If it lasts, see [Resize volumes](../how-to/expand-volumes.md).

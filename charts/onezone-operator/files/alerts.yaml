@@ -5,7 +5,7 @@ groups:
   - name: onezone-zones
     rules:
       # The standing problems above a notice. The leader's list counts, because a server that is cut off misjudges the
-      # zone. Alerts that show a problem also read older metrics: servers of 0.5 have no list.
+      # zone.
       - record: onezone:problem
         expr: |
           max by (namespace, zone, name, severity, member) (
@@ -233,9 +233,7 @@ groups:
           description: A VM or an image has been waiting for its host for {{ $value | humanizeDuration }}.
           runbook_url: docs/runbooks/OneZoneOrderStuck.md
       - alert: OneZoneArchiveFailing
-        expr: |
-          max by (namespace, zone) (onezone:problem{name="archive"})
-            or max by (namespace, zone) (oned_archive_lag_seconds) > 60 or max by (namespace, zone) (oned_archive_failing) > 0
+        expr: max by (namespace, zone) (onezone:problem{name="archive"})
         for: 5m
         labels:
           severity: warning
@@ -254,9 +252,7 @@ groups:
           description: A period that ended {{ $value | humanizeDuration }} ago cannot be restored.
           runbook_url: docs/runbooks/OneZoneArchiveGap.md
       - alert: OneZoneStandbyNotFollowing
-        expr: |
-          max by (namespace, zone) (onezone:problem{name="standby"})
-            or max by (namespace, zone) (oned_standby_failing) > 0 or max by (namespace, zone) (oned_standby_lag_seconds) > 300
+        expr: max by (namespace, zone) (onezone:problem{name="standby"})
         for: 5m
         labels:
           severity: warning
@@ -265,9 +261,7 @@ groups:
           description: A promotion would lose the primary's recent changes. onezone show has the lag and the reason.
           runbook_url: docs/runbooks/OneZoneStandbyNotFollowing.md
       - alert: OneZoneInactive
-        expr: |
-          max by (namespace, zone) (onezone:problem{name="inactive"})
-            or max by (namespace, zone) (oned_zone_inactive) > 0
+        expr: max by (namespace, zone) (onezone:problem{name="inactive"})
         for: 15m
         labels:
           severity: warning
@@ -276,9 +270,7 @@ groups:
           description: It starts, monitors and restarts no VM. onezone show has the reason.
           runbook_url: docs/runbooks/OneZoneInactive.md
       - alert: OneZoneTakeoverReported
-        expr: |
-          max by (namespace, zone) (onezone:problem{name="takeover"})
-            or max by (namespace, zone) (oned_zone_takeover_reported) > 0
+        expr: max by (namespace, zone) (onezone:problem{name="takeover"})
         for: 1m
         labels:
           severity: critical
@@ -287,9 +279,7 @@ groups:
           description: It fences no host and restarts no VM. onezone show names the host.
           runbook_url: docs/runbooks/OneZoneTakeoverReported.md
       - alert: OneZoneFederationLagging
-        expr: |
-          max by (namespace, zone) (onezone:problem{name="federation"})
-            or max by (namespace, zone) (oned_federation_silence_seconds) > 60 or max by (namespace, zone) (oned_federation_lag_changes) > 1000
+        expr: max by (namespace, zone) (onezone:problem{name="federation"})
         for: 5m
         labels:
           severity: warning
@@ -298,9 +288,7 @@ groups:
           description: It does not learn of changed users and rights. onezone federation status has the reason.
           runbook_url: docs/runbooks/OneZoneFederationLagging.md
       - alert: OneZoneFederationWaiting
-        expr: |
-          max by (namespace, zone) (onezone:problem{name="federation_waiting"})
-            or max by (namespace, zone) (oned_federation_waiting) > 0
+        expr: max by (namespace, zone) (onezone:problem{name="federation_waiting"})
         for: 5m
         labels:
           severity: critical
@@ -395,18 +383,6 @@ groups:
           summary: Certificate {{ $labels.which }} of {{ $labels.namespace }}/{{ $labels.pod }} expires within days
           description: It expires in {{ $value | humanizeDuration }}. After that no new connection can use it.
           runbook_url: docs/runbooks/OneZoneCertificateExpiresSoon.md
-      # The name in release 0.1, kept for the routes and silences that use it.
-      - alert: OneZoneCertificateEndsSoon
-        expr: |
-          oned_certificate_not_after_seconds - time()
-            < clamp_max((oned_certificate_not_after_seconds - oned_certificate_not_before_seconds) / 12, 7 * 86400)
-        for: 10m
-        labels:
-          severity: critical
-        annotations:
-          summary: Certificate {{ $labels.which }} of {{ $labels.namespace }}/{{ $labels.pod }} expires within days
-          description: It expires in {{ $value | humanizeDuration }}. This is the old name of OneZoneCertificateExpiresSoon; both fire.
-          runbook_url: docs/runbooks/OneZoneCertificateEndsSoon.md
       - alert: OneZoneHookFailing
         expr: |
           sum by (namespace, zone, pod, role) (increase(oned_hook_runs_total{outcome="failed"}[10m])) > 2

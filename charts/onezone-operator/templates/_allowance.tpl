@@ -177,7 +177,7 @@ Call with (dict "resource" … "rules" <files/allowed.yaml> "env" <the operator'
 {{- if and (eq .resource.kind "OneZone") $watched (not (has $namespace $watched)) }}
   {{ $who }}: add {{ quote $namespace }} to watchNamespaces, which is {{ toJson $watched }}; ["*"] is all namespaces
 {{- end }}
-{{- /* Release 0.1 has no such variable, and allows everything. */}}
+{{- /* An installed operator without this variable allows everything. */}}
 {{- with .env.ONEZONE_ALLOWED }}
 {{- $allowed := fromJson . }}
 {{- range include "onezone-operator.uses" (dict "resource" $.resource "rules" (index $.rules $.resource.kind) "image" $.env.ONEZONE_ONED_IMAGE) | fromYamlArray | uniq }}

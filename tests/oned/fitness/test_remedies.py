@@ -27,7 +27,6 @@ from oned.resources.zone.fitness import overview_xml
 from oned.resources.zone.standby import methods as standby_methods
 from oned.storage.mirror_trouble import Trouble
 from oned.telemetry import cloud_scrapes
-from onezone_operator.reconcile.reporting import remedies as operator_remedies
 from tools.docs import pages
 
 ROOT = Path(__file__).parents[3]
@@ -141,12 +140,6 @@ def test_the_fields_in_advice_for_kubernetes_exist(monkeypatch):
         for field in path.split("."):
             assert field in schema["properties"], path
             schema = schema["properties"][field]
-
-
-def test_the_operator_gives_servers_of_earlier_releases_the_same_advice():
-    for name, text in operator_remedies._REMEDIES.items():
-        expected = text.format(zone="prod -n cloud", server="prod prod-1 -n cloud")
-        assert remedies.ALL[name].fit(POD, "prod-1") == expected
 
 
 def test_a_directory_is_quoted_and_no_placeholder():

@@ -15,7 +15,7 @@ NOT_READY = {"ZoneNotReady", "ServersNotReady"}
 
 
 def declared(*, pod_stays: int = 0, **spec) -> World:
-    world = SealedWorld(known_levels={"oned:1": 7, "oned:2": 7}, pod_stays=pod_stays)
+    world = SealedWorld(pod_stays=pod_stays)
     for number in range(5):
         nodes.add_node(world, f"node-{number}")
     sync(world, **spec)

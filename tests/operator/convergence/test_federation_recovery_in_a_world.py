@@ -105,31 +105,15 @@ async def test_a_new_zone_can_roll_accounts_back():
     }
 
 
-@pytest.mark.parametrize(
-    ("place", "level", "said"),
-    [
-        (None, 6, "only for the master"),
-        (ReportedFederation("slave"), 6, "only for the master"),
-        (MASTER, 5, "upgrade the zone first"),
-    ],
-)
-async def test_a_rollback_that_means_nothing_stops_no_server(place, level, said):
+@pytest.mark.parametrize("place", [None, ReportedFederation("slave")])
+async def test_a_rollback_that_means_nothing_stops_no_server(place):
     world = await grown(1)
-    world.place, world.known_levels = place, {"oned:1": level}
+    world.place = place
     await run(world)
     world.ask("back", **RESTORE, rollBackAccounts=True, confirm=True)
     await run(world)
-    assert said in world.task("back").status.message
+    assert "only for the master" in world.task("back").status.message
     assert (world.rebuilds, world.running()) == ([], {"zone-0"})
-
-
-async def test_the_preview_warns_of_a_master_of_an_earlier_release():
-    world = await grown(1)
-    world.place, world.known_levels = MASTER, {"oned:1": 5}
-    await run(world)
-    world.ask("back", **RESTORE)
-    await run(world)
-    assert "all zones of its federation lose" in " ".join(world.task("back").status.preview)
 
 
 @pytest.mark.parametrize("place", [None, OUT], ids=["left", "expelled"])

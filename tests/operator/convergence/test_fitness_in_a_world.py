@@ -17,14 +17,6 @@ async def slowly(world: World) -> None:
     raise AssertionError(world.zone().status.plan)
 
 
-async def test_an_upgrade_from_a_release_without_fitness_ends_with_a_fit_leader():
-    world = await grown(3)
-    world.known_levels, world.findings = {"oned:1": 5, "oned:2": 6}, {"zone-1": [LATE]}
-    world.declare(image="oned:2")
-    await slowly(world)
-    assert (world.leader, world.hand_overs, world.automatic_transfers) == ("zone-2", 1, [])
-
-
 async def test_a_rollout_does_not_play_ping_pong_with_impaired_followers():
     world = await with_fitness(await grown(3), "zone-1", "zone-2")
     world.declare(image="oned:2")

@@ -75,7 +75,7 @@ async def test_a_new_zone_is_protected_and_says_what_a_person_must_do(world):
 
 
 async def test_a_running_zone_gets_the_profile_in_stages():
-    world = SealedWorld(known_levels={"oned:1": 7})
+    world = SealedWorld()
     sync(world, replicas=3)
     await settle(world)
     assert world.zone().status.profile is None
@@ -123,7 +123,7 @@ async def test_a_lost_key_is_never_made_up_again(world, loses_status):
 async def test_a_zone_with_its_own_key_and_bucket_gets_no_other():
     world = await production_zone(backup={"storage": BUCKET})
     assert CLAIM not in world.names("PersistentVolumeClaim")
-    own = SealedWorld(known_levels={"oned:1": 7})
+    own = SealedWorld()
     own.put_secret("onezone-mine", sealing_key=world.secret(SECRET)["sealing_key"].decode())
     sync(own, replicas=1, sealing={"secretRef": {"name": "onezone-mine"}}, **PROFILE)
     await settle(own)
@@ -137,7 +137,6 @@ async def test_a_restored_zone_keeps_its_profile_its_keys_and_what_was_turned_of
     world.ask_backup("last")
     await settle(world)
     again = empty_cluster(world, key=key)
-    again.known_levels = {"oned:1": 7}
     again.is_original_alive = True
     await run(again, 30)
     assert again.zone().status.tls.protocols == "HTTPS"

@@ -12,13 +12,11 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from oned.model.tables.levels import Level
 from onezone_operator import naming
 from onezone_operator.config import Allowed, Settings
 from onezone_operator.errors import OperatorError
 from onezone_operator.handlers.reconciler import Reconciler
 from onezone_operator.kube.authority import create_authority, issue_api_certificate
-from onezone_operator.reconcile.protocols import BOTH_LEVEL
 from onezone_operator.resources.tls import api_hosts
 from tests.operator.support.convergence import check_truth
 from tests.operator.support.operations import COMPANIONS, EXPOSED
@@ -87,7 +85,7 @@ async def waiting_for(world: World, reason: str) -> str:
 
 
 async def zone_with(tls: dict, **spec: object) -> World:
-    world = World(known_levels={"oned:1": int(max(Level)), "oned:old": BOTH_LEVEL - 1})
+    world = World()
     await change(world, **{"replicas": 3, "tls": tls, **spec})
     world.requests.clear()
     return world
@@ -105,10 +103,6 @@ def provide(world: World, hosts: tuple[str, ...]) -> None:
     values = issue_api_certificate(create_authority("of-the-user"), hosts=hosts)
     data = {key: base64.b64encode(value).decode() for key, value in values.items()}
     world.put("Secret", "onezone-front", {"data": data})
-
-
-def test_the_level_is_the_daemons():
-    assert BOTH_LEVEL == Level.FITNESS
 
 
 async def test_there_and_back_in_two_rollouts_each():
@@ -196,10 +190,11 @@ async def test_a_running_backup_keeps_its_scheme_working():
 
 
 async def test_the_switch_waits_for_the_level():
-    world = await zone_with(OFF, image="oned:old", updateStrategy={"holdLevel": True})
-    world.declare(tls=ON, image="oned:1")
+    world = await zone_with(OFF, updateStrategy={"holdLevel": True})
+    world.level = 5
+    world.declare(tls=ON)
     assert "holdLevel" in await waiting_for(world, "LevelTooLow")
-    assert restarts(world) == 3
+    assert restarts(world) == 0
     await change(world, updateStrategy={"holdLevel": False})
 
 

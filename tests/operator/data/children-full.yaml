@@ -481,7 +481,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: ebd3621b90d0574a
+    onezone.dev/desired: ede6987101f94f32
 spec:
   serviceName: zone-servers
   replicas: 3
@@ -536,7 +536,7 @@ spec:
         command:
         - sh
         - -c
-        - '[ -z "$ONED_REBUILD$ONED_FOUNDING" ] || exec "$@"; echo Nothing to prepare.'
+        - '[ -z "$ONED_REBUILD" ] || exec "$@"; echo Nothing to prepare.'
         - sh
         - onedb
         - prepare
@@ -585,7 +585,7 @@ spec:
           value: '2'
         - name: ONE_AUTH
           value: /etc/one/auth/one_auth
-        - name: ONED_FOUNDING
+        - name: ONED_REBUILD
           valueFrom:
             configMapKeyRef:
               name: zone-config

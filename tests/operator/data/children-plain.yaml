@@ -312,7 +312,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: 37975c38e270544f
+    onezone.dev/desired: 4b54eb55c6a152fc
 spec:
   serviceName: zone-servers
   replicas: 3
@@ -359,7 +359,7 @@ spec:
         command:
         - sh
         - -c
-        - '[ -z "$ONED_REBUILD$ONED_FOUNDING" ] || exec "$@"; echo Nothing to prepare.'
+        - '[ -z "$ONED_REBUILD" ] || exec "$@"; echo Nothing to prepare.'
         - sh
         - onedb
         - prepare
@@ -408,7 +408,7 @@ spec:
           value: '2'
         - name: ONE_AUTH
           value: /etc/one/auth/one_auth
-        - name: ONED_FOUNDING
+        - name: ONED_REBUILD
           valueFrom:
             configMapKeyRef:
               name: zone-config

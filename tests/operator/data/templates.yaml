@@ -6,7 +6,12 @@
   templates:
     plain: 5a440d2102b3dfff
     full: e5e6b53b3bb10fd1
-- why: A quicker start without failing probes. Running pods are annotated, and keep running.
+- why: A quicker start without failing probes. Running pods are annotated, and keep
+    running.
   templates:
     plain: dd6c0140cb306155
     full: 105ce3a7a929d4f6
+- why: The request for a rebuild is ONED_REBUILD. Running pods are annotated, and keep running.
+  templates:
+    plain: 6add18d0669b1e87
+    full: 0a2b159e076c02bd

@@ -5,9 +5,6 @@ import re
 
 import pytest
 
-from oned.fitness import impairments, problems
-from onezone_operator.reconcile.reporting.remedies import _REMEDIES, choose_remedy
-from tests.operator.support.facts import build_zone
 from tests.operator.support.settling import watch, with_fitness
 
 MANUAL = {"image": "oned:2", "updateStrategy": {"leader": "Manual"}}
@@ -51,12 +48,3 @@ async def test_an_unreachable_server_is_named_once(run, server):
     await watch(world)
     summary, _ = (await run("status", "zone")).stdout.split("\n\n")
     assert len(re.findall("zone-2 is (unreachable|down)", summary)) == 1
-
-
-def test_no_impairment_has_advice_for_bare_metal():
-    assert _REMEDIES.keys() <= problems.ALL.keys()
-    for name, impairment in impairments.ALL.items():
-        remedy = choose_remedy(build_zone(), "zone-1", name, impairment.remedy)
-        assert not re.search(
-            r"'one(?!zone manual)|oned\.conf|LimitNOFILE|LISTEN_ADDRESS|the disk", remedy
-        ), name

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.observed import ObservedZone, ReportedStandby
 from onezone_operator.reconcile.quorum import Health, diagnose, majority
 from tests.operator.support.facts import UUID, build_reports
 
@@ -116,3 +116,11 @@ def test_a_follower_of_a_silent_leader_says_that_too_little_was_seen():
     assert judge({"zone-1": everything["zone-1"]}).health is Health.UNCERTAIN
     campaigning = replace(everything["zone-1"], leader_id=-1, state="candidate")
     assert judge({"zone-1": campaigning}).health is Health.NO_QUORUM
+
+
+def test_a_closed_zone_has_no_leader_to_call_unless_it_is_a_standby():
+    closed = {name: replace(it, closed="it is old") for name, it in build_reports().items()}
+    assert judge(closed).health is Health.CONVERTING
+    assert judge({"zone-0": closed["zone-0"]}).health is Health.NO_QUORUM
+    closed["zone-0"] = replace(closed["zone-0"], standby=ReportedStandby("history", 0, False))
+    assert judge(closed).health is Health.HEALTHY

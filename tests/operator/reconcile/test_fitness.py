@@ -7,15 +7,11 @@ import pytest
 
 from oned.fitness import choice, impairments
 from oned.fitness.impairments import ADDRESS, CLOCK, CPU, HOSTS, SETTINGS
-from oned.model.tables.levels import Level
 from onezone_operator.errors import ZoneError
-from onezone_operator.models.observed import ReportedLevel
 from onezone_operator.models.onezonetask import ImpairmentName
 from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.reporting.notices import notices_of_change
-from onezone_operator.reconcile.servers.fitness import KEEPING_LEVEL
 from onezone_operator.reconcile.steps import (
-    BEST_SERVER,
     HandOver,
     Nothing,
     RemoveMember,
@@ -32,16 +28,13 @@ CUT_OFF = ADDRESS.found("cannot write the EndpointSlice")
 DIFFERENT = SETTINGS.found("differs from zone-0 in VM_RESTRICTED_ATTR")
 
 
-def reports(*findings, level=KEEPING_LEVEL, silent=(), leader=0, term=4, **options):
-    """The reports of servers with these findings. One with None runs 0.4, or is silent."""
+def reports(*findings, leader=0, term=4, **options):
+    """The reports of servers with these findings. One with None is silent."""
     found = {f"zone-{number}": each for number, each in enumerate(findings)}
-    view = reported(overview(found, unreachable=[f"zone-{it}" for it in silent], **options))
+    silent = tuple(number for number, each in enumerate(findings) if each is None)
+    view = reported(overview(found, **options))
     return {
-        name: replace(
-            each,
-            fitness=None if found[name] is None else view,
-            level=ReportedLevel(level, level, False),
-        )
+        name: replace(each, fitness=view)
         for name, each in build_reports(len(found), silent=silent, leader=leader, term=term).items()
     }
 
@@ -52,9 +45,8 @@ def status_of(told, before=None):
     return build_status(zone, observed, plan(zone, observed, NOW), NOW)
 
 
-def test_the_operator_knows_the_names_and_the_level_of_the_daemon():
+def test_the_operator_knows_the_names_of_the_daemon():
     assert set(get_args(ImpairmentName)) == {*impairments.ALL, choice.EVERYTHING}
-    assert KEEPING_LEVEL == Level.FITNESS
 
 
 @pytest.mark.parametrize(
@@ -83,14 +75,12 @@ def test_the_operator_knows_the_names_and_the_level_of_the_daemon():
         (reports([], [CUT_OFF], [CUT_OFF]), "False", "ServersImpaired", "No fit server could take"),
         (reports([], [], [], is_automatic=False), "True", "AllFit", "transfers are turned off"),
         (
-            reports([], [], [LATE]) | reports([], [], None, silent=(2,)),
+            reports([], [], [LATE]) | reports([], [], None),
             "False",
             "ServersImpaired",
             f"{CLOCK.remedy} zone-2 is unreachable.",
         ),
-        (reports([], [], None), "Unknown", "FitnessUnknown", "zone-2 runs a release that"),
-        (reports(None, [], [LATE]), "False", "ServersImpaired", "zone-2 has a clock"),
-        (reports([], [], None, silent=(2,)), "Unknown", "FitnessUnknown", "zone-2 is unreachable"),
+        (reports([], [], None), "Unknown", "FitnessUnknown", "zone-2 is unreachable"),
         (reports([], [LATE], [], leader=None), "False", "ServersImpaired", "zone-1 has a clock"),
     ],
 )
@@ -108,7 +98,7 @@ def test_a_degraded_follower_could_take_over(other):
 
 
 def test_the_condition_comes_with_the_first_report_and_outlasts_an_outage():
-    assert status_of(reports(None, None, None)).condition("AllServersFit") is None
+    assert status_of({}).condition("AllServersFit") is None
     silent = status_of({}, status_of(reports([], [], []))).condition("AllServersFit")
     assert (silent.status, silent.reason) == ("Unknown", "FitnessUnknown")
 
@@ -116,9 +106,7 @@ def test_the_condition_comes_with_the_first_report_and_outlasts_an_outage():
 def test_impairments_change_nothing_else_in_the_status():
     fit, impaired = status_of(reports([], [], [])), status_of(reports([LATE], [CUT_OFF], []))
     assert fit.condition("Ready").status == fit.condition("Reconciled").status == "True"
-    assert impaired.diagnosis == fit.diagnosis.model_copy(update={"verdict": "Critical"})
-    others = {name: getattr(fit, name) for name in ("conditions", "problems", "diagnosis")}
-    assert impaired.model_copy(update=others) == fit
+    assert impaired.model_copy(update={"conditions": fit.conditions}) == fit
     assert [it.type for it in impaired.conditions if it not in fit.conditions] == ["AllServersFit"]
     (notice,) = notices_of_change(fit, impaired)
     assert (notice.type, notice.reason) == ("Warning", "ServersImpaired")
@@ -161,27 +149,6 @@ def test_a_rollout_begins_with_an_impaired_follower_and_waits_for_none():
     assert rollout(reports([], [], [LATE]), 0, 1, 2).server == "zone-2"
     assert rollout(reports([LATE], [], [LATE]), 0, 1).server == "zone-1"
     assert isinstance(rollout(reports([], [], [LATE])), Nothing)
-
-
-@pytest.mark.parametrize(
-    ("findings", "heir"),
-    [
-        (([], [LATE], []), BEST_SERVER),
-        (([LATE], [LATE], [LATE]), BEST_SERVER),
-        ((None, [], []), BEST_SERVER),
-        ((None, [LATE], []), 2),
-        ((None, None, []), 2),
-        ((None, [LATE], None), 2),
-        ((None, [CUT_OFF], [LATE]), 2),
-        ((None, [DIFFERENT], [LATE]), 1),
-    ],
-)
-def test_the_operator_names_the_successor_of_a_leader_that_knows_no_fitness(findings, heir):
-    steps = (
-        rollout(reports(*findings), 0),
-        step_of(started("HandOver", record={"formerLeader": "zone-0"}), reports=reports(*findings)),
-    )
-    assert [(type(it), it.server_id) for it in steps] == [(HandOver, heir)] * 2
 
 
 def test_a_leader_that_would_get_leadership_back_is_replaced_without_a_switchover():
@@ -227,13 +194,6 @@ def test_an_impaired_leader_leads_already():
         "True",
         f"zone-0 leads already, but is impaired: zone-0 {LATE.detail} (clock)",
     )
-
-
-def test_below_the_level_a_switchover_goes_ahead_and_says_that_nothing_is_kept():
-    asked = started("HandOver", server="zone-1", despite=["all"])
-    assert step_of(asked, reports=reports(None, [LATE], [], level=5)).despite == ()
-    done = step_of(asked, reports=reports(None, [LATE], [], level=5, leader=1))
-    assert outcome(done) == ("True", "zone-1 leads, but is not kept: that needs zone level 6")
 
 
 def test_only_turning_automatic_transfers_off_changes_oned_conf():

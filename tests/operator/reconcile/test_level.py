@@ -2,12 +2,10 @@
 
 from dataclasses import replace
 
-import pytest
-
 from onezone_operator.models.observed import ReportedLevel
 from onezone_operator.plugin.view import Facts, build_view, render_table
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.reconcile.steps import HoldLevel, Nothing, ReplacePod
+from onezone_operator.reconcile.steps import HoldLevel, Nothing
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
 from tests.operator.support.settling import grown, settle
 from tests.operator.support.world import World
@@ -18,7 +16,7 @@ HELD, RELEASED = {"holdLevel": True}, {"holdLevel": False}
 
 async def upgraded(**strategy) -> World:
     world = await grown(3)
-    world.known_levels = {PRESENT: 2}
+    world.known_levels = {PRESENT: 9}
     world.declare(image=PRESENT, updateStrategy=strategy)
     await settle(world)
     return world
@@ -28,29 +26,29 @@ async def test_a_held_level_leaves_the_way_back():
     """The model refuses to start a former release once the level has risen."""
     world = await upgraded(**HELD)
     told = world.zone().status.level
-    assert (told.current, told.latest, told.held, told.lagging) == (1, 2, True, [])
+    assert (told.current, told.latest, told.held, told.lagging) == (8, 9, True, [])
     for image in (FORMER, PRESENT):
         world.declare(image=image)
         await settle(world)
     world.declare(updateStrategy=RELEASED)
     await settle(world)
-    assert world.level == 2
+    assert world.level == 9
 
 
 async def test_without_a_word_the_level_rises_and_what_was_held_by_hand_stays():
     world = await upgraded()
-    assert world.level == 2
+    assert world.level == 9
     world.is_level_held = True
     await settle(world)
     assert world.is_level_held
 
 
 def observe(zone, *levels, **changes):
-    """Servers with these levels; None is a server that reports no level."""
+    """Servers that support these levels, in a zone at level 8."""
     reports = build_reports(len(levels))
     for name, known in zip(reports, levels, strict=True):
         held = False if name == "zone-0" else None
-        level = None if known is None else ReportedLevel(1, known, held)
+        level = ReportedLevel(8, known, held)
         reports[name] = replace(reports[name], level=level)
     return build_observed(zone, len(levels), reports=reports, **changes)
 
@@ -58,22 +56,16 @@ def observe(zone, *levels, **changes):
 def test_it_is_held_before_a_pod_is_replaced():
     zone = build_zone(updateStrategy=HELD)
     pods = tuple(build_pod(each, revision="old" if each else "new") for each in range(3))
-    assert plan(zone, observe(zone, 2, None, None, pods=pods), NOW) == HoldLevel("zone-0", True)
-    assert isinstance(plan(zone, observe(zone, None, None, None, pods=pods), NOW), ReplacePod)
+    assert plan(zone, observe(zone, 9, 8, 8, pods=pods), NOW) == HoldLevel("zone-0", True)
 
 
 def test_who_lags_is_told():
     zone = build_zone()
-    observed = observe(zone, 2, None, 1)
+    observed = observe(zone, 9, 8, 8)
     status = build_status(zone, observed, Nothing("AsDesired", ""), NOW)
     assert status.level.lagging == ["zone-1", "zone-2"]
     view = build_view(Facts(zone, observed, silent={}), NOW)
-    assert "Level:    1 of 2; of a former release: zone-1, zone-2" in render_table(view)
-    assert build_status(zone, build_observed(zone), Nothing("AsDesired", ""), NOW).level is None
-
-
-@pytest.mark.parametrize(("strategy", "waits"), [(HELD, True), (RELEASED, False), ({}, False)])
-def test_a_lone_server_that_cannot_hold_its_level_stays(strategy, waits):
-    zone = build_zone(replicas=1, updateStrategy=strategy)
-    step = plan(zone, observe(zone, None, pods=(build_pod(0, revision="old"),)), NOW)
-    assert step.awaited == ("LevelNotHeld" if waits else None)
+    assert "Level:    8 of 9; of a former release: zone-1, zone-2" in render_table(view)
+    known = zone.model_copy(update={"status": status})
+    silent = build_observed(known, reports={})
+    assert build_status(known, silent, Nothing("AsDesired", ""), NOW).level == status.level

@@ -5,17 +5,15 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from oned.fitness import impairments, problems
-from oned.model.tables.levels import Level
-from onezone_operator.models.observed import BackupReport, ReportedLevel
+from oned.fitness import problems
+from onezone_operator.models.observed import BackupReport
 from onezone_operator.models.status import PROBLEMS_MAX, ProblemStatus
 from onezone_operator.plugin import view
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.reconcile.backup.backup_status import REPORTING_LEVEL, judge_backups
+from onezone_operator.reconcile.backup.backup_status import judge_backups
 from onezone_operator.reconcile.steps import Nothing, SendBackupReport
 from tests.operator.support.backup_facts import NIGHTLY, build_taken, decide
 from tests.operator.support.facts import NOW, build_observed, build_reports, build_zone
-from tests.operator.support.fitness import overview, reported
 
 ZONE = build_zone(replicas=3)
 SCHEDULED = build_zone(replicas=3, backup=NIGHTLY)
@@ -29,8 +27,7 @@ def problem(name, severity="degraded", text="It is 5 s behind"):
     return ProblemStatus(name=name, severity=severity, text=text, remedy="Repair it.")
 
 
-def reports(level=REPORTING_LEVEL, **fields):
-    fields["level"] = ReportedLevel(level, level, False)
+def reports(**fields):
     return {name: replace(report, **fields) for name, report in build_reports(3).items()}
 
 
@@ -43,11 +40,10 @@ def names(status):
     return [entry.name for entry in status.problems]
 
 
-def test_the_leaders_list_counts_unless_its_release_has_none():
+def test_the_leaders_list_counts():
     told = reports(problems=(problem("of_follower"),))
-    for of_leader, expected in (((), []), (None, ["of_follower"])):
-        told["zone-0"] = replace(told["zone-0"], problems=of_leader)
-        assert names(status_of(told)) == expected
+    told["zone-0"] = replace(told["zone-0"], problems=(problem("of_leader"),))
+    assert names(status_of(told)) == ["of_leader"]
 
 
 @pytest.mark.parametrize(
@@ -82,11 +78,8 @@ def test_changed_figures_or_order_cause_no_write():
     assert "degraded: It is 6.5 s behind [b]. Repair it." in view.render_table(shown)
 
 
-def test_servers_of_release_0_5_show_impairments_and_failed_backups():
-    late = impairments.CLOCK.found("is late")
-    fitness = reported(overview({"zone-0": [], "zone-1": [late], "zone-2": []}))
-    status = status_of(reports(6, fitness=fitness), SCHEDULED, backups=(FAILED,))
-    assert names(status) == [problems.BACKUP.name, "clock"]
+def test_a_failed_backup_is_a_problem_before_the_zone_is_told():
+    assert names(status_of(reports(), SCHEDULED, backups=(FAILED,))) == [problems.BACKUP.name]
 
 
 def test_a_dead_zone_has_a_problem_unless_it_is_hibernated():
@@ -108,12 +101,6 @@ def test_the_zone_is_told_once_how_its_backups_stand(zone, backup, report):
     assert decide(backup, zone=zone, reports=outdated) == SendBackupReport("zone-0", report)
     assert status_of(outdated, zone, backups=(backup,)).condition("Reconciled").status == "True"
     assert isinstance(decide(backup, zone=zone, reports=reports(backup=report)), Nothing)
-
-
-def test_a_zone_of_a_lower_level_is_told_nothing():
-    assert REPORTING_LEVEL == Level.SHARED_FAULTS
-    told = reports(REPORTING_LEVEL - 1, backup=BackupReport())
-    assert isinstance(decide(FAILED, zone=SCHEDULED, reports=told), Nothing)
 
 
 def test_the_deadline_is_when_the_condition_turns_stale():

@@ -6,16 +6,13 @@ import pytest
 
 from oned.config import parse_config
 from oned.model.accounts import passwords
-from oned.model.tables.levels import Level
 from onezone_operator.errors import ZoneRefused
 from onezone_operator.fixtures import salted_hashes
-from onezone_operator.models.observed import ReportedLevel, ReportedStandby
+from onezone_operator.models.observed import ReportedStandby
 from onezone_operator.reconcile import plan
 from onezone_operator.resources.configuration import build_oned_conf
 from tests.operator.support.facts import NOW, build_observed, build_reports, build_zone
 from tests.operator.support.settling import grown, settle
-
-NEW = "oned:2"
 
 
 async def run_until(world, condition):
@@ -42,15 +39,10 @@ def pod_uids(world):
     return [it["metadata"]["uid"] for (kind, _), it in world.objects.items() if kind == "Pod"]
 
 
-async def test_each_obstacle_is_shown_and_lets_its_remedy_through():
+async def test_a_refusal_is_shown_and_blocks_nothing_else():
     world = await grown(3)
-    world.known_levels = {NEW: int(Level.SHARED_FAULTS)}
-    world.declare(protectCredentials=True)
-    await run_until(world, is_stalled_by("newer spec.image"))
-    world.declare(image=NEW, updateStrategy={"holdLevel": True})
-    await run_until(world, is_stalled_by("holdLevel"))
     world.protection_refusal = "Zone 100 is too old"
-    world.declare(updateStrategy={"holdLevel": False})
+    world.declare(protectCredentials=True)
     await run_until(world, is_stalled_by("Zone 100 is too old"))
     world.declare(replicas=1)
     await run_until(world, lambda status: status.replicas == len(pod_uids(world)) == 1)
@@ -80,7 +72,6 @@ def test_a_standby_follows_its_primary(state, awaited):
     reports["zone-0"] = replace(
         reports["zone-0"],
         credentials=state,
-        level=ReportedLevel(7, 7, is_held=False),
         standby=ReportedStandby(history="h", lag_seconds=0, is_handed_over=False, error=""),
     )
     assert plan(zone, build_observed(zone, 3, reports=reports), NOW).awaited == awaited

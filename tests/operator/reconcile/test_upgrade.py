@@ -3,70 +3,19 @@
 from dataclasses import replace
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedStatefulSet, ReportedLevel
+from onezone_operator.models.status import LevelStatus
 from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.servers import upgrade
-from onezone_operator.reconcile.servers.upgrade import Version, judge_path
+from onezone_operator.reconcile.servers.upgrade import Version, hold_image, plan_held_image
 from onezone_operator.reconcile.steps import ApplyObjects, RegisterMember, Wait
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
 from tests.operator.support.world import World
 
-REFUSED = "example.org/oned:0.3.0"
-
-
-def version(text):
-    found = Version.parse(text)
-    assert found is not None
-    return found
-
-
-@pytest.mark.parametrize(
-    ("running", "wanted"),
-    [("0.1.0", "0.1.0"), ("0.1.0", "0.1.7"), ("0.1.7", "0.1.0"), ("0.1.3", "0.2.0-rc.1")],
-)
-def test_supported_paths(running, wanted):
-    assert judge_path(version(running), version(wanted)) is None
-
-
-@pytest.mark.parametrize(
-    ("running", "wanted", "why"),
-    [
-        ("0.1.0", "0.3.0", "go to 0.2 first"),
-        ("0.2.0", "0.1.9", "is older than 0.2.0"),
-        ("0.9.0", "1.0.0", "no path"),
-        ("1.4.0", "0.9.0", "is older"),
-        ("0.9.0", "2.0.0", "no path"),
-    ],
-)
-def test_unsupported_paths(running, wanted, why):
-    assert why in judge_path(version(running), version(wanted))
-
-
-def test_next_major_follows_the_last_minor(monkeypatch):
-    monkeypatch.setattr(upgrade, "LAST_MINORS", {0: 9})
-    assert judge_path(version("0.9.2"), version("1.0.0")) is None
-    assert "by way of it" in judge_path(version("0.8.0"), version("1.0.0"))
-    assert "by way of it" in judge_path(version("0.9.0"), version("1.1.0"))
-
-
-def test_older_minor_of_the_same_log_format(monkeypatch):
-    monkeypatch.setattr(upgrade, "LOG_FORMATS", {(0, 1): 1, (0, 2): 1, (0, 3): 2})
-    assert judge_path(version("0.2.0"), version("0.1.0")) is None
-    assert judge_path(version("0.3.0"), version("0.2.0")) is not None
-
-
-NUMBERS = st.builds(Version, st.integers(0, 3), st.integers(0, 5), st.integers(0, 9))
-
-
-@given(running=NUMBERS, wanted=NUMBERS)
-def test_no_path_skips_a_version_or_goes_back(running, wanted):
-    if judge_path(running, wanted) is None and running.major == wanted.major:
-        same_format = running.major == 0 and 2 <= wanted.minor < running.minor <= 5
-        assert same_format or 0 <= wanted.minor - running.minor <= 1
+REFUSED = "example.org/oned:0.9.0"
+HELD = {"updateStrategy": {"holdLevel": True}}
 
 
 @pytest.mark.parametrize(
@@ -81,75 +30,100 @@ def test_no_path_skips_a_version_or_goes_back(running, wanted):
     ],
 )
 def test_version_of_an_image(image, tag):
-    assert Version.of_image(image) == (None if tag is None else version(tag))
+    assert Version.of_image(image) == (None if tag is None else Version.parse(tag))
 
 
-def running(*versions):
-    reports = build_reports(len(versions))
-    return {
-        name: replace(report, version=told)
-        for (name, report), told in zip(reports.items(), versions, strict=True)
+def asked(image, *versions, annotations=None, level=8, is_held=False, **spec):
+    """A zone at rest with these versions, by default 0.7.0, when another image is asked for."""
+    versions = (versions or ("0.7.0",)) * 3
+    before = build_zone(image=f"example.org/oned:{versions[0]}", **spec)
+    reports = {
+        name: replace(report, version=told, level=ReportedLevel(level, 8, is_held))
+        for (name, report), told in zip(build_reports().items(), versions, strict=False)
     }
-
-
-def asked(image, *, annotations=None, versions=("0.1.0", "0.1.0", "0.1.0"), **spec):
-    """A zone at rest with 0.1.0, and the same when another image is asked for."""
-    before = build_zone(image="example.org/oned:0.1.0", **spec)
-    observed = build_observed(before, reports=running(*versions))
     metadata = before.metadata.model_copy(update={"annotations": annotations or {}})
     after = before.spec.model_copy(update={"image": image})
-    return before.model_copy(update={"spec": after, "metadata": metadata}), observed
+    zone = before.model_copy(update={"spec": after, "metadata": metadata})
+    return zone, build_observed(before, reports=reports)
+
+
+def stopped(observed):
+    return replace(observed, pods=(), reports={}, statefulset=ObservedStatefulSet(0, "new", True))
+
+
+def verdict(zone, observed):
+    wait = plan_held_image(zone, observed)
+    return f"{wait.reason}: {wait.message}" if wait else "allowed"
+
+
+STOP, RESTORE = "all servers must stop", "Restore a backup"
 
 
 @pytest.mark.parametrize(
-    ("reported", "has_level", "tag", "is_blocked"),
+    ("running", "tag", "rolling", "at_rest"),
     [
-        ("0.1.0", False, "0.3.0-dev", True),
-        ("0.1.0", True, "0.3.0-dev", False),
-        ("0.1.0", True, "0.1.1", False),
-        ("0.1.0", True, "0.4.0", True),
-        ("0.3.0.dev0", True, "0.1.0", False),
-        ("0.3.0.dev0", True, "0.2.0", False),
-        ("0.3.0.dev0", True, "0.4.0", False),
-        ("0.3.0.dev0", True, "0.5.0", True),
-        ("0.4.0.dev0", True, "0.6.0", True),
-        ("0.5.0.dev0", True, "0.6.0", False),
-        ("0.6.0.dev0", True, "0.6.0", False),
-        ("0.6.0", True, "0.5.0-dev", False),
+        ("0.7.0", "0.7.3", "allowed", "allowed"),
+        ("0.7.0", "0.8.0-dev", "allowed", "allowed"),
+        ("0.7.0", "main", "allowed", "allowed"),
+        ("0.8.0", "0.7.0", "allowed", "allowed"),
+        ("0.6.0", "0.6.1", "allowed", "allowed"),
+        ("0.6.0", "0.8.0", STOP, "allowed"),
+        ("0.6.0", "main", STOP, "allowed"),
+        ("0.1.0", "0.8.0", STOP, "allowed"),
+        ("0.7.0", "0.9.0", STOP, "allowed"),
+        ("0.8.0", "1.0.0", STOP, "allowed"),
+        ("0.8.0", "0.6.0", RESTORE, RESTORE),
+        ("0.9.0", "0.8.0", RESTORE, RESTORE),
     ],
 )
-def test_release_0_2_is_recognised_although_it_reports_0_1(reported, has_level, tag, is_blocked):
-    zone, observed = asked(f"example.org/other:{tag}", versions=(reported,) * 3)
-    level = ReportedLevel(3, 3) if has_level else None
-    reports = {name: replace(each, level=level) for name, each in observed.reports.items()}
-    blocked = upgrade.find_blocked(zone, replace(observed, reports=reports))
-    assert (blocked is not None) == is_blocked
+def test_paths_of_running_and_of_stopped_servers(running, tag, rolling, at_rest):
+    zone, observed = asked(f"example.org/other:{tag}", running)
+    assert rolling in verdict(zone, observed)
+    assert at_rest in verdict(zone, stopped(observed))
 
 
-@pytest.mark.parametrize("tag", ["0.1.0", "0.2.0"])
-def test_a_rollback_is_blocked_once_the_level_has_risen(tag):
-    zone, observed = asked(f"example.org/other:{tag}", versions=("0.3.0",) * 3)
-
-    def blocked(level):
-        reports = {name: replace(each, level=level) for name, each in observed.reports.items()}
-        return upgrade.find_blocked(zone, replace(observed, reports=reports))
-
-    assert blocked(ReportedLevel(3, 4)) is None
-    assert "the zone has level 4" in blocked(ReportedLevel(4, 4))
+def test_a_rollback_is_blocked_once_the_level_has_risen():
+    assert "the zone has level 9" in verdict(*asked("oned:0.7.0", "0.8.0", level=9))
 
 
-@pytest.mark.parametrize(("old", "new", "level"), [("0.4.0", "0.5.0", 5), ("0.5.0", "0.6.0", 6)])
-def test_a_release_is_upgraded_and_rolled_back_while_its_level_is_held(old, new, level):
-    def blocked(running, wanted, reported):
-        zone, observed = asked(f"example.org/other:{wanted}", versions=(running,) * 3)
-        reports = {
-            name: replace(report, level=reported) for name, report in observed.reports.items()
-        }
-        return upgrade.find_blocked(zone, replace(observed, reports=reports))
+@pytest.mark.parametrize("tag", ["0.8.0", "main"])
+def test_a_rollout_needs_the_floor(tag):
+    image = f"oned:{tag}"
+    assert verdict(*asked(image, level=7)).startswith("UpgradeWaiting")
+    held = verdict(*asked(image, level=7, is_held=True))
+    assert held.startswith("UpgradeBlocked")
+    assert "holdLevel to false" in held
+    assert verdict(*asked(image, is_held=True, **HELD)) == "allowed"
 
-    assert blocked(old, new, ReportedLevel(level, level)) is None
-    assert blocked(new, old, ReportedLevel(level, level + 1)) is None
-    assert f"has level {level + 1}" in blocked(new, old, ReportedLevel(level + 1, level + 1))
+
+def test_a_zone_that_is_converted_can_get_a_repaired_image():
+    assert verdict(*asked("oned:main", "0.8.0", level=4, is_held=True)) == "allowed"
+
+
+@pytest.mark.parametrize(("running", "level"), [("0.6.0", None), ("0.7.0", 7), ("0.7.0", 8)])
+def test_stopped_servers_keep_the_way_back_that_the_spec_asks_for(running, level):
+    zone, observed = asked("oned:0.8.0", running, **HELD)
+    known = level and LevelStatus(current=level, latest=8, held=True)
+    zone = zone.model_copy(update={"status": zone.status.model_copy(update={"level": known})})
+    assert ("no way back" in verdict(zone, stopped(observed))) == (level != upgrade.FLOOR)
+
+
+@pytest.mark.parametrize(("names", "said"), [(("a", "b"), "are done: a, b"), (None, "a leader")])
+def test_a_rollout_waits_for_data_migrations(names, said):
+    zone, observed = asked("oned:0.8.0")
+    observed = replace(observed, data_migrations=names)
+    step = plan(zone, observed, NOW)
+    assert (step.reason, step.is_trouble) == ("UpgradeWaiting", False)
+    assert said in step.message
+    assert build_status(zone, observed, step, NOW).holds("Reconciling")
+    assert verdict(zone, replace(observed, reports={})) == "allowed"
+
+
+def test_pods_without_their_statefulset_keep_their_image():
+    zone, observed = asked("oned:0.8.0", "0.6.0")
+    pods = tuple(replace(pod, image="oned:0.6.0") for pod in observed.pods)
+    orphaned = replace(observed, objects={}, statefulset=None, pods=pods)
+    assert hold_image(zone, orphaned).spec.image == "oned:0.6.0"
 
 
 def test_blocked_image_is_not_written():
@@ -157,7 +131,7 @@ def test_blocked_image_is_not_written():
     step = plan(zone, observed, NOW)
     assert isinstance(step, Wait)
     assert (step.reason, step.is_trouble) == ("UpgradeBlocked", True)
-    assert "go to 0.2 first" in step.message
+    assert STOP in step.message
     status = build_status(zone, observed, step, NOW)
     config = status.condition("ConfigInSync")
     assert (config.status, config.reason) == ("False", "UpgradeBlocked")
@@ -171,22 +145,21 @@ def test_other_changes_go_on_with_the_old_image():
     assert isinstance(step, ApplyObjects)
     (statefulset,) = [each for each in step.manifests if each["kind"] == "StatefulSet"]
     (container,) = statefulset["spec"]["template"]["spec"]["containers"]
-    assert container["image"] == "example.org/oned:0.1.0"
+    assert container["image"] == "example.org/oned:0.7.0"
     grown = zone.spec.model_copy(update={"replicas": 5})
     assert isinstance(plan(zone.model_copy(update={"spec": grown}), observed, NOW), RegisterMember)
 
 
 def test_override_is_of_one_version():
-    zone, observed = asked(REFUSED, annotations={naming.ALLOW_VERSION_ANNOTATION: "0.3.0"})
+    zone, observed = asked(REFUSED, annotations={naming.ALLOW_VERSION_ANNOTATION: "0.9.0"})
     assert isinstance(plan(zone, observed, NOW), ApplyObjects)
-    zone, observed = asked(REFUSED, annotations={naming.ALLOW_VERSION_ANNOTATION: "0.2.0"})
+    zone, observed = asked(REFUSED, annotations={naming.ALLOW_VERSION_ANNOTATION: "0.8.0"})
     assert plan(zone, observed, NOW).reason == "UpgradeBlocked"
 
 
 def test_oldest_and_newest_server_count():
-    halfway = ("0.1.0", "0.2.0", "0.2.0")
-    for image in ("example.org/oned:0.3.0", "example.org/oned:0.1.1"):
-        zone, observed = asked(image, versions=halfway)
+    for image in ("example.org/oned:0.9.0", "example.org/oned:0.6.1"):
+        zone, observed = asked(image, "0.7.0", "0.8.0", "0.8.0")
         assert plan(zone, observed, NOW).reason == "UpgradeBlocked"
 
 
@@ -207,13 +180,13 @@ def test_image_without_a_version_is_not_held_back():
 
 def test_reverting_a_crashing_image_is_allowed_halfway():
     """The crashing image never reported a version, and only running servers count."""
-    zone, observed = asked("example.org/oned:0.1.0")
+    zone, observed = asked("example.org/oned:0.7.0")
     live = {**observed.objects}
     live["StatefulSet", "zone"] = {
         **live["StatefulSet", "zone"],
         "spec": {
             **live["StatefulSet", "zone"]["spec"],
-            "template": {"spec": {"containers": [{"image": "example.org/oned:0.2.0"}]}},
+            "template": {"spec": {"containers": [{"image": "example.org/oned:0.9.0"}]}},
         },
     }
     crashed = build_pod(2, ready=False, trouble="CrashLoopBackOff")

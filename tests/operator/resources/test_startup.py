@@ -26,14 +26,13 @@ def run(command: list[str], **variables: str) -> subprocess.CompletedProcess[str
 
 
 def test_without_a_request_onedb_is_not_even_loaded():
-    done = run(startup.build_preparation_command(), PATH=os.defpath, ONED_FOUNDING="")
+    done = run(startup.build_preparation_command(), PATH=os.defpath, ONED_REBUILD="")
     assert (done.returncode, done.stdout) == (0, "Nothing to prepare.\n")
 
 
-@pytest.mark.parametrize("variable", ["ONED_FOUNDING", "ONED_REBUILD"])
-def test_a_request_reaches_onedb_whose_failure_stops_the_pod(variable, tmp_path):
+def test_a_request_reaches_onedb_whose_failure_stops_the_pod(tmp_path):
     command = [*startup.build_preparation_command()[:-1], str(tmp_path / "missing.conf")]
-    done = run(command, **{variable: '{"id": "a b", "server": "zone-0"}'})
+    done = run(command, ONED_REBUILD='{"id": "a b", "server": "zone-0"}')
     assert done.returncode != 0
     assert "missing.conf" in done.stderr
     assert "Nothing to prepare" not in done.stdout
@@ -70,11 +69,15 @@ def test_the_probe_fails_without_a_server():
         assert probe(closed.getsockname()[1], 1) == 1
 
 
-def test_the_former_startup_gives_the_template_of_the_last_release():
+def test_the_former_startup_keeps_the_hash_that_is_stored_on_pods():
     history = yaml.safe_load((Path(__file__).parents[1] / "data/templates.yaml").read_text())
     templates = {name: build_pod_template(build_zone(**spec)) for name, spec in SPECS.items()}
     former = {name: digest(startup.with_former_startup(it)) for name, it in templates.items()}
     assert former == history[1]["templates"]
+
+
+def with_former_variable(template):
+    return template | {"spec": startup.with_variable(template["spec"], startup.FORMER_VARIABLE)}
 
 
 def pods(world: World) -> set[str]:
@@ -85,9 +88,10 @@ def pods(world: World) -> set[str]:
     ("change", "restarts"),
     [({}, False), ({"storage": {"size": "20Gi"}}, False), ({"image": "oned:2"}, True)],
 )
-async def test_an_upgrade_of_the_operator_restarts_no_server(monkeypatch, change, restarts):
+@pytest.mark.parametrize("former", [startup.with_former_startup, with_former_variable])
+async def test_an_upgrade_of_the_operator_restarts_no_server(monkeypatch, former, change, restarts):
     def build_former(*arguments, **options):
-        return startup.with_former_startup(build_pod_template(*arguments, **options))
+        return former(build_pod_template(*arguments, **options))
 
     with monkeypatch.context() as patch:
         patch.setattr(servers, "build_pod_template", build_former)
@@ -97,4 +101,5 @@ async def test_an_upgrade_of_the_operator_restarts_no_server(monkeypatch, change
     await settle(world)
     (container,) = world.objects["StatefulSet", "zone"]["spec"]["template"]["spec"]["containers"]
     assert "exec" in container["startupProbe"]
+    assert startup.FORMER_VARIABLE not in str(world.objects["StatefulSet", "zone"])
     assert pods(world) & before == (set() if restarts else before)

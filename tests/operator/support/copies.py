@@ -74,7 +74,7 @@ class CopiedWorld(World):
         if name not in self.foreign:
             super().check_patch(name, change)
         elif change["metadata"]["annotations"][naming.FENCED_ANNOTATION] != "true":
-            raise ViolationError(f"{name} is unfenced, and a server of 0.5 would join its original")
+            raise ViolationError(f"{name} is unfenced beside its original")
 
     def _make_pod(self, name: str, template: dict[str, Any], revision: str) -> None:
         super()._make_pod(name, template, revision)

@@ -1,7 +1,7 @@
 """Builds ``fitness`` in ``/status`` with the daemon's own types, so that a change of them shows."""
 
 import json
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -23,18 +23,17 @@ _STATUS = {
 def overview(
     findings: Mapping[str, Sequence[Finding] | None],
     *,
-    unreachable: Collection[str] = (),
     kept: Mapping[str, tuple[str, ...]] | None = None,
     stays: str = "",
     is_automatic: bool = True,
 ) -> dict[str, Any]:
-    """The JSON for servers with these findings; None stands for a release that reports none."""
+    """The JSON for servers with these findings; None stands for one that is unreachable."""
 
     def server(number: int, name: str) -> Server:
         found = findings[name]
         state = State.IMPAIRED if impairing(found or ()) else State.FIT
         if found is None:
-            state = State.UNREACHABLE if name in unreachable else State.UNKNOWN
+            state = State.UNREACHABLE
         shown = tuple(map(Shown.of, found or ()))
         return Server(number, name, True, False, state, shown, (kept or {}).get(name, ()))
 

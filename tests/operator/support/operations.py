@@ -59,7 +59,6 @@ def _configure_with_a_secret(world: World) -> None:
 
 
 def _hold_level(world: World) -> None:
-    world.known_levels = {"oned:1": 1}
     world.declare(updateStrategy={"holdLevel": True})
 
 

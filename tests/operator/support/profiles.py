@@ -53,7 +53,7 @@ def sync(world: SealedWorld, **spec: Any) -> None:
 
 async def production_zone(**spec: Any) -> SealedWorld:
     """Return a zone with the profile that has taken its first backup."""
-    world = SealedWorld(known_levels={"oned:1": 7})
+    world = SealedWorld()
     sync(world, **{"replicas": 1, **PROFILE, **spec})
     await settle(world)
     return world

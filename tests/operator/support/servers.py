@@ -10,7 +10,6 @@ from typing import Any
 
 from oned.fitness import choice
 from oned.fitness.impairments import Finding, cause
-from oned.model.tables.levels import Level
 from onezone_operator import naming
 from onezone_operator.errors import ZoneFailure, ZoneRefused, ZoneUnreachable
 from onezone_operator.models.companions import ZoneAnswer
@@ -23,6 +22,7 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 from onezone_operator.models.quantity import amount
+from onezone_operator.reconcile.servers.upgrade import FLOOR, Version
 from onezone_operator.zone.interface import ApiAddress
 from tests.operator.support.certificates import Certificates, check_acceptance, run_kubelet
 from tests.operator.support.cluster import NAMESPACE, ZONE, Cluster, Disk, ViolationError
@@ -76,8 +76,11 @@ class Servers(Cluster):
     replaced: set[str] = field(default_factory=set)
     """Servers whose volume was deleted by the operator."""
     known_levels: dict[str, int] = field(default_factory=dict)
-    """The highest supported level by image. Other images support no levels."""
-    level: int = 1
+    """The highest supported level by image; otherwise ``FLOOR``."""
+    level: int = FLOOR
+    conversion_takes: int = 30
+    """Ticks for which servers of 0.8 or later keep a zone below ``FLOOR`` closed."""
+    data_migrations: tuple[str, ...] = ()
     is_level_held: bool = False
     protection: str = "plain"
     protection_refusal: str = ""
@@ -97,7 +100,7 @@ class Servers(Cluster):
     changed_password: str = ""
     """That of serveradmin, once the zone has only its hash."""
     findings: dict[str, list[Finding]] = field(default_factory=dict)
-    """By server. Images that do not support the level ``FITNESS`` know nothing of them."""
+    """By server."""
     kept: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """The server that is kept as the leader, and despite what."""
     automatic_transfers: list[choice.Attempt] = field(default_factory=list)
@@ -249,8 +252,7 @@ class Servers(Cluster):
             self._refuse(f"{self.leader} is called by {scheme}")
 
     def _findings_of(self, name: str) -> list[Finding] | None:
-        knows = name in self.running() and (self._known_level(name) or 0) >= Level.FITNESS
-        return self.findings.get(name, []) if knows else None
+        return self.findings.get(name, []) if name in self.running() else None
 
     def _hand_over_if_impaired(self) -> None:
         """Let the daemon's own rules decide."""
@@ -282,21 +284,32 @@ class Servers(Cluster):
         names = [each.name for each in self.members]
         return overview(
             {each: self._findings_of(each) for each in names},
-            unreachable=set(names) - self.running(),
             kept=self.kept,
             stays=self._choice.stays,
         )
 
-    def _known_level(self, name: str) -> int | None:
-        return self.known_levels.get(self.objects["Pod", name]["image"])
+    def _known_level(self, name: str) -> int:
+        return self.known_levels.get(self.objects["Pod", name]["image"], FLOOR)
+
+    def _version(self, name: str) -> Version | None:
+        return Version.of_image(self.objects["Pod", name]["image"])
+
+    def _is_closed(self, name: str) -> bool:
+        version = self._version(name)
+        return self.level < FLOOR and version is not None and version.release >= (0, 8)
 
     def _raise_level(self) -> None:
-        """A leader that knows levels raises the zone's as soon as every member knows the next."""
-        known = {m.name: self._known_level(m.name) or 1 for m in self.members if self._runs(m)}
+        """Convert a closed zone, or raise the level once every member knows the next."""
+        known = {m.name: self._known_level(m.name) for m in self.members if self._runs(m)}
         if min(known.values()) < self.level:
             raise ViolationError("a former release is started, and there is no way back to it")
-        can_rise = self._known_level(str(self.leader)) and len(known) == len(self.members)
-        if can_rise and not self.is_level_held:
+        if closed := [name for name in known if self._is_closed(name)]:
+            if len(closed) < len(known):
+                raise ViolationError("a zone below the floor is upgraded server by server")
+            self.conversion_takes -= 1
+            if self.conversion_takes <= 0:
+                self.level = FLOOR
+        elif len(known) == len(self.members) and not self.is_level_held:
             self.level = min(known.values())
 
     def _runs(self, member: RaftMember) -> bool:
@@ -317,7 +330,8 @@ class Servers(Cluster):
     def ready_servers(self) -> set[str]:
         if self.leader is None:
             return set()
-        return {name for name in self.running() if self.disks[name].initialised}
+        ready = {name for name in self.running() if self.disks[name].initialised}
+        return {name for name in ready if not self._is_closed(name)}
 
     # ZoneApi
 
@@ -340,6 +354,12 @@ class Servers(Cluster):
         self._check_scheme(address)
         self._end()
         return self.zone_endpoint
+
+    async def read_data_migrations(self, address: ApiAddress, session: str) -> tuple[str, ...]:
+        self._begin("read the data migrations")
+        self._check_call(address, session)
+        self._end()
+        return self.data_migrations
 
     async def set_endpoint(self, address: ApiAddress, session: str, *, endpoint: str) -> None:
         self._begin("set the zone's endpoint", writes=True)
@@ -394,8 +414,7 @@ class Servers(Cluster):
         heirs = [m for m in heirs if m.name != self.leader or m.id == server_id]
         if not heirs:
             raise ZoneRefused(f"Server {server_id} is not a member of this zone")
-        if self._findings_of(str(self.leader)) is not None:
-            heirs.sort(key=lambda it: choice.rank(choice.Rival(it.id, self._findings_of(it.name))))
+        heirs.sort(key=lambda it: choice.rank(choice.Rival(it.id, self._findings_of(it.name))))
         self.kept = {name: it for name, it in self.kept.items() if name == heirs[0].name}
         if heirs[0].name != self.leader:
             self._lead(heirs[0].name)
@@ -408,9 +427,6 @@ class Servers(Cluster):
     async def keep_leader(
         self, address: ApiAddress, session: str, *, server_id: int, despite: Sequence[str]
     ) -> None:
-        self._check_call(address, session)
-        if self.level < Level.FITNESS:
-            raise ViolationError("a zone was asked to keep a leader before it has the level")
         await self.transfer_leadership(address, session, server_id=server_id)
         self.kept = {str(self.leader): tuple(sorted(despite))}
 
@@ -423,7 +439,7 @@ class Servers(Cluster):
     async def protect_credentials(self, address: ApiAddress, session: str) -> None:
         self._begin("protect the credentials", writes=True)
         self._check_call(address, session)
-        if self.level < Level.SHARED_FAULTS or self.is_standby:
+        if self.is_standby:
             raise ViolationError("a zone was asked to protect its credentials before it can")
         if self.protection_refusal:
             raise ZoneRefused(self.protection_refusal)
@@ -433,8 +449,6 @@ class Servers(Cluster):
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         self._begin(f"hold the level: {held}", writes=True)
         self._check_call(address, session)
-        if self._known_level(str(self.leader)) is None:
-            raise ViolationError("a release that knows no levels was asked to hold one")
         self.is_level_held = held
         self._end()
 
@@ -486,6 +500,8 @@ class Servers(Cluster):
         pod = self.objects.get(("Pod", self.leader))
         if pod is None or pod["status"]["podIP"] != address.address:
             raise ZoneRefused("not the leader")
+        if self._is_closed(self.leader):
+            self._refuse("a closed zone was called")
         self._check_scheme(address)
 
     # What the operator must not do to Kubernetes
@@ -596,7 +612,9 @@ class Servers(Cluster):
             configuration_committed=not self._unsettled,
             certificates=self._certificates_of(name),
             level=self._level_of(name),
-            credentials=self.protection if self.level >= Level.SHARED_FAULTS else "",
+            version=str(self._version(name) or ""),
+            closed="the zone is converted" if knows and self._is_closed(name) else "",
+            credentials=self.protection,
             fitness=reported(self.overview(name)),
             zone_id=self.zone_id,
             federation=self.place,
@@ -605,10 +623,9 @@ class Servers(Cluster):
             members=tuple(self._member(each, is_leader) for each in self.members) if knows else (),
         )
 
-    def _level_of(self, name: str) -> ReportedLevel | None:
-        known = self._known_level(name)
+    def _level_of(self, name: str) -> ReportedLevel:
         held = self.is_level_held if name == self.leader else None
-        return None if known is None else ReportedLevel(self.level, known, held)
+        return ReportedLevel(self.level, self._known_level(name), held)
 
     def _state(self, name: str) -> str:
         if name in self.fenced():

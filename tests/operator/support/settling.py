@@ -3,7 +3,6 @@
 import contextlib
 
 from oned.fitness.impairments import CLOCK
-from oned.model.tables.levels import Level
 from onezone_operator.errors import OperatorError
 from tests.operator.support.world import World
 
@@ -11,8 +10,7 @@ LATE = CLOCK.found("has a clock that is 61 s behind the majority's")
 
 
 async def with_fitness(world: World, *impaired: str) -> World:
-    """Give a zone servers that report their fitness."""
-    world.known_levels = dict.fromkeys(("oned:1", "oned:2"), int(Level.FITNESS))
+    """Impair these servers, and let the zone react."""
     world.findings = {name: [LATE] for name in impaired}
     await watch(world)
     return world

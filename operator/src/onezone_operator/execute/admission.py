@@ -77,7 +77,7 @@ async def _is_conclusive(kube: KubeApi, zone: OneZone, manifest: Manifest) -> bo
     try:
         quotas = await kube.list_objects("ResourceQuota", zone.namespace, selector="")
     except Forbidden:
-        return False  # The role of an earlier release, which allows no dry run of pods either.
+        return False  # Such a role allows no dry run of pods either.
     selector = naming.zone_selector(zone.name)
     return not any(
         fits_only_in_place(quotas, old=live, new=manifest)

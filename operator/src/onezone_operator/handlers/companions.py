@@ -40,7 +40,7 @@ async def observe_companions(
         answer = await zone_api.read_companion_access(address, credentials.session)
     except ZoneError as error:
         cause = str(error) if isinstance(error, ZoneFailure) else "it does not answer"
-        message = f"Waiting for serveradmin's credentials from {name}, 0.4 or later: {cause}"
+        message = f"Waiting for serveradmin's credentials from {name}: {cause}"
         access = ObservedAccess(problem=("CompanionNotReady", message))
     else:
         access = await observe_access(kube, zone, answer)

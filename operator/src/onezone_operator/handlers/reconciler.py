@@ -31,6 +31,7 @@ from onezone_operator.errors import (
 from onezone_operator.execute import Executor
 from onezone_operator.execute.admission import check_admission
 from onezone_operator.handlers.companions import observe_companions
+from onezone_operator.handlers.data_migrations import observe_data_migrations
 from onezone_operator.handlers.endpoint import observe_endpoint
 from onezone_operator.handlers.memory import ZoneMemory
 from onezone_operator.handlers.memos import MemoKeeper
@@ -175,6 +176,7 @@ class Reconciler:
         observed = await observe_volume_right(kube, zone, observed)
         observed = await observe_companions(kube, zone_api, zone, observed, observation.credentials)
         observed = await observe_endpoint(zone_api, zone, observed, observation.credentials)
+        observed = await observe_data_migrations(zone_api, zone, observed, observation.credentials)
         observation = replace(observation, zone=observed)
         # The login has its own interval, so polls do not repeat it.
         observed = await memory.keys.observe(self.zone_api, zone, observation, self.clock())

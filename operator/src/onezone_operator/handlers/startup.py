@@ -47,9 +47,6 @@ from onezone_operator.zone import ZoneClient
 WATCHED_BY_KOPF = frozenset({naming.KIND})
 """No optional kind belongs here: kopf exits when a CRD is removed, and never finds a new one."""
 
-WRITTEN_BY_USERS = frozenset({naming.KIND, naming.TASK_KIND, naming.BACKUP_KIND})
-"""Unused. Earlier releases had this name."""
-
 _LOG_IN_AGAIN_SECONDS = 1.0
 """Keeps a refused token from being retried in a tight loop."""
 

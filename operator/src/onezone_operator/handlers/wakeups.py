@@ -161,5 +161,4 @@ class Wakeups:
 async def _wait(signal: asyncio.Event, seconds: float) -> None:
     """Wait for the signal, for at most ``seconds``."""
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(seconds):
-            await signal.wait()
+        await asyncio.wait_for(signal.wait(), seconds)

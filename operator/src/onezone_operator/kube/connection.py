@@ -1,4 +1,4 @@
-"""Logs in to the API server, and verifies its certificate as kubectl does, on every Python."""
+"""Logs in to the API server, and verifies its certificate as kubectl does."""
 
 import ssl
 from collections.abc import Awaitable, Callable
@@ -26,17 +26,10 @@ async def connect(log_in: Callable[[Configuration], Awaitable[None]]) -> ApiClie
         client = ApiClient(configuration=configuration)
     except OSError as error:
         raise OperatorError(f"a certificate or key for Kubernetes is unusable: {error}") from error
-    _verify_like_kubectl(client.rest_client.ssl_context)
+    # kubectl accepts certificates without key usage or key identifiers. Signatures, dates and the
+    # server's name are still verified.
+    client.rest_client.ssl_context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return client
-
-
-def _verify_like_kubectl(context: ssl.SSLContext) -> None:
-    """Relax ``context`` to accept the certificates that kubectl accepts.
-
-    Signatures, dates and the server's name are still verified.
-    """
-    # Python refuses certificates without key usage or key identifiers.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
 
 
 def open_session(client: ApiClient) -> aiohttp.ClientSession:

@@ -354,6 +354,7 @@ def parse_pod(live: Manifest) -> ObservedPod:
     conditions = {each["type"]: each for each in status.get("conditions") or []}
     tls = read_pod_tls(live.get("spec", {}))
     volumes = live.get("spec", {}).get("volumes", ())
+    images = {each["name"]: each["image"] for each in live.get("spec", {}).get("containers", ())}
     changed = conditions.get("Ready", {}).get("lastTransitionTime")
     return ObservedPod(
         name=metadata["name"],
@@ -367,6 +368,7 @@ def parse_pod(live: Manifest) -> ObservedPod:
         revision=(metadata.get("labels") or {}).get(naming.REVISION_LABEL),
         is_fenced=_annotations(live).get(naming.FENCED_ANNOTATION) == "true",
         trouble=_trouble(status, conditions),
+        image=images.get(naming.CONTAINER, ""),
         readiness_changed=_moment(changed) if changed else None,
         is_force_deleted=metadata.get("deletionGracePeriodSeconds") == 0,
         is_abandoned=is_abandoned(conditions),

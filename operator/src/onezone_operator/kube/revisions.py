@@ -16,7 +16,7 @@ from onezone_operator.models.observed import Manifest, ObservedPod, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import digest
 from onezone_operator.resources.pod_settings import build_spread
-from onezone_operator.resources.startup import with_former_startup
+from onezone_operator.resources.startup import REQUEST_VARIABLE, with_former_startup, with_variable
 
 
 async def mark_current_pods(kube: KubeApi, zone: OneZone, observed: ObservedZone) -> None:
@@ -40,33 +40,33 @@ async def mark_current_pods(kube: KubeApi, zone: OneZone, observed: ObservedZone
 
 
 async def prepare_new_startup(kube: KubeApi, zone: OneZone, observed: ObservedZone) -> None:
-    """Let the pods outlast the next apply of the StatefulSet, if that has the startup of 0.6.
+    """Let the pods outlast the next apply of the StatefulSet, if that has a former startup.
 
-    Annotates the up-to-date pods. A StatefulSet that was just restored also loses its startup
-    probe: the operator does not manage that field yet, so the apply would give it two handlers.
+    Annotates the up-to-date pods. A StatefulSet that was just restored also loses its startup probe
+    and its former variable: the operator does not manage them yet, so the apply would add to them.
 
     Raises:
-        FactsChanged: as ``mark_current_pods``, or the probe was removed.
+        FactsChanged: as ``mark_current_pods``, or those fields were removed.
     """
-    live = observed.objects.get(("StatefulSet", zone.name))
-    if live is None or (template := live["spec"]["template"]) != with_former_startup(template):
+    if (live := observed.objects.get(("StatefulSet", zone.name))) is None:
+        return
+    spec = with_variable(live["spec"]["template"]["spec"], REQUEST_VARIABLE)
+    if spec == live["spec"]["template"]["spec"]:
         return
     await mark_current_pods(kube, zone, observed)
     if live["metadata"].get("ownerReferences"):
         return
-    containers = [
-        {field: value for field, value in container.items() if field != "startupProbe"}
-        for container in template["spec"]["containers"]
-    ]
+    for container in spec["containers"]:
+        container.pop("startupProbe", None)
     change = {
         "metadata": {"resourceVersion": live["metadata"]["resourceVersion"]},
-        "spec": {"template": {"spec": {"containers": containers}}},
+        "spec": {"template": {"spec": spec}},
     }
     with contextlib.suppress(Conflict, NotFound):
         await kube.patch(
             "StatefulSet", zone.namespace, zone.name, change, manager=naming.FIELD_MANAGER
         )
-    raise FactsChanged("the restored StatefulSet had the startup probe of an earlier release")
+    raise FactsChanged("the restored StatefulSet had a former startup")
 
 
 def carry_revisions(zone: OneZone, observed: ObservedZone) -> ObservedZone:
@@ -88,10 +88,7 @@ def carry_revisions(zone: OneZone, observed: ObservedZone) -> ObservedZone:
 
 
 def _hash_template(zone: OneZone, stateful_set: Manifest) -> str:
-    """Return a hash of the StatefulSet's pod template that ignores its limits and its startup.
-
-    It equals the hash that 0.6 wrote on pods.
-    """
+    """Return a hash of the StatefulSet's pod template that ignores its limits and its startup."""
     template = with_former_startup(stateful_set["spec"]["template"])
     spec = {**template["spec"], "topologySpreadConstraints": [], **build_spread(zone)}
     return digest({**template, "spec": spec})

@@ -135,7 +135,7 @@ class Fitness:
     """Whether a server could lead.
 
     Attributes:
-        state: "fit", "impaired", "unknown" or "unreachable".
+        state: "fit", "impaired", "unreachable", or "unknown" if no report has it.
         despite: the impairments despite which an administrator keeps it as the leader.
     """
 
@@ -201,7 +201,6 @@ class ServerReport:
     certificates: Mapping[str, ReportedCertificate] = field(default_factory=dict)
     """By port ("peer", "api"); empty if it does not report them."""
     level: ReportedLevel | None = None
-    """None if the server does not support levels."""
     archive: ReportedArchive | None = None
     """Only the leader reports this, and only with spec.archive."""
     activation: str = "active"
@@ -215,19 +214,20 @@ class ServerReport:
     standby: ReportedStandby | None = None
     """Only the leader of a standby reports this."""
     fitness: ReportedFitness | None = None
-    """None from 0.4 and earlier."""
     time: datetime | None = field(default=None, compare=False, kw_only=True)
     """The zone's time; None if the server does not report it."""
     last_revert: str = field(default="", kw_only=True)
     """Changes whenever the zone finds that its volumes went back in time."""
     takeover: str = field(default="", kw_only=True)
     """A host's unconfirmed report that another zone has taken over, and what to do."""
-    problems: tuple[ProblemStatus, ...] | None = field(default=None, kw_only=True)
-    """The whole zone's standing problems; None from 0.5 and earlier."""
+    problems: tuple[ProblemStatus, ...] = field(default=(), kw_only=True)
+    """The whole zone's standing problems."""
     backup: BackupReport | None = field(default=None, kw_only=True)
-    """None from 0.5 and earlier, and from a server that does not serve."""
+    """None from a server that does not serve."""
     credentials: str = field(default="", kw_only=True)
-    """"plain", "converting" or "protected"; empty if it is too old, or does not serve."""
+    """"plain", "converting" or "protected"; empty if the server does not serve."""
+    closed: str = field(default="", kw_only=True)
+    """Why the zone serves no calls while its stored data is converted; empty if it is open."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -255,6 +255,8 @@ class ObservedPod:
     """The value of ``naming.TEMPLATE_ANNOTATION``."""
     second_address: str | None = None
     """Its address of the other IP family, on a dual-stack cluster."""
+    image: str = field(default="", kw_only=True)
+    """The image of its server."""
     readiness_changed: datetime | None = field(default=None, kw_only=True)
     is_force_deleted: bool = field(default=False, kw_only=True)
     """Whether only a finalizer still holds it."""
@@ -431,6 +433,7 @@ class ObservedZone:
         unwatched: which kinds the operator cannot watch, and why; empty if none.
         zone_endpoint: the zone's ENDPOINT; read only while the API takes both protocols.
         zone_endpoint_problem: why it could not be read.
+        data_migrations: the unfinished ones, read only before an upgrade; None if that has failed.
         refused_steps: by ``reconcile.refusals.step_key``; they are not planned for a while.
         controller_refusals: why pods or addresses are missing.
         unprotected: the kept Secrets and PVCs that lack ``naming.KEPT_ANNOTATIONS``.
@@ -482,6 +485,7 @@ class ObservedZone:
         default_factory=dict, kw_only=True, compare=False, repr=False
     )
     lacks_volume_right: bool = field(default=False, kw_only=True)
+    data_migrations: tuple[str, ...] | None = field(default=(), kw_only=True)
 
     @property
     def ready_servers(self) -> frozenset[str]:

@@ -60,9 +60,9 @@ class DiagnosisStatus(Model):
     """The zone's health, and the reason."""
 
     health: str = ""
-    """Healthy, Partial (some member does not follow), NoLeader, NoQuorum, SplitBrain, Uncertain
-    (too little is known: nothing is changed), Unknown (no server answered), Hibernated or
-    NotBootstrapped (no database yet)."""
+    """Healthy, Partial (some member does not follow), Converting (old data), NoLeader,
+    NoQuorum, SplitBrain, Uncertain (too little is known: nothing is changed), Unknown (no server
+    answered), Hibernated or NotBootstrapped (no database yet)."""
     message: str = ""
     """Why, in a sentence."""
     verdict: str = ""
@@ -215,7 +215,7 @@ class OneZoneStatus(Model):
     )
     """The last twenty steps that changed something, the latest last."""
     level: LevelStatus | None = None
-    """The zone's level; absent while the leader does not support levels."""
+    """The zone's level, as a leader has last reported it."""
     profile: ProfileStatus | None = None
     """The profile in force, which stays when spec.profile is removed."""
     credentials: CredentialsStatus | None = None

@@ -18,12 +18,11 @@ from onezone_operator.reconcile import diagnose
 from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.servers.fitness import (
-    build_hand_over,
-    can_keep,
     find_objection,
     qualify,
     read_fitness,
 )
+from onezone_operator.reconcile.steps import BEST_SERVER
 from onezone_operator.zone.codec import decode_answer, encode_call
 
 
@@ -32,7 +31,7 @@ async def hand_over(
 ) -> str:
     """Transfer leadership to a server, or to the best one, and return the new leader's name.
 
-    If the zone supports it, that server stays the leader ``despite`` the named impairments.
+    That server stays the leader ``despite`` the named impairments.
 
     Raises:
         OperatorError: the transfer failed, or its outcome is unknown.
@@ -47,9 +46,8 @@ async def hand_over(
         fitness = read_fitness(facts.observed, diagnosis)[server]
         if objection := find_objection(server, fitness, despite):
             raise Invalid(objection)
-    best = build_hand_over(None, facts.observed, diagnosis).server_id
-    parameters: list[Parameter] = [best if server is None else ids[server]]
-    if despite and can_keep(diagnosis):
+    parameters: list[Parameter] = [BEST_SERVER if server is None else ids[server]]
+    if despite:
         parameters.append(",".join(despite))
     answer = await _call(kube, facts, diagnosis.leader, "one.zone.transferleader", *parameters)
     names = {number: name for name, number in ids.items()}
@@ -60,15 +58,13 @@ def describe_leader(facts: Facts, leader: str, despite: Sequence[str]) -> str:
     """Return the message after ``hand_over``: who leads, with any remark on its impairments."""
     diagnosis = _diagnose(facts)
     fitness = read_fitness(facts.observed, diagnosis).get(leader, Fitness("unknown"))
-    if despite and can_keep(diagnosis):
+    if despite:
         fitness = replace(fitness, despite=tuple(despite))
-    return f"{leader} leads{qualify(leader, fitness, is_asked_to_stay=bool(despite))}"
+    return f"{leader} leads{qualify(leader, fitness)}"
 
 
 async def release(kube: KubeReader, facts: Facts) -> None:
     """Let an impaired leader step down again, after a user has told it to stay.
-
-    Does nothing if the zone is too old to support that.
 
     Raises:
         OperatorError: there is no leader, the call failed, or its outcome is unknown.
@@ -76,8 +72,7 @@ async def release(kube: KubeReader, facts: Facts) -> None:
     diagnosis = _diagnose(facts)
     if diagnosis.leader is None:
         raise ZoneUnreachable(f"the zone is {diagnosis.health}: its leader cannot be released")
-    if can_keep(diagnosis):
-        await _call(kube, facts, diagnosis.leader, "one.zone.releaseleader")
+    await _call(kube, facts, diagnosis.leader, "one.zone.releaseleader")
 
 
 async def call_leader(kube: KubeReader, facts: Facts, method: str, *parameters: Parameter) -> Any:

@@ -18,7 +18,7 @@ MANAGER: Final = "onezone-plugin"
 """Flux removes the fields of every manager whose name begins with "kubectl"."""
 
 _FORMER_MANAGER: Final = "kubectl-onezone"
-"""Up to release 0.6."""
+"""Stored objects may still name it as the manager of their fields."""
 
 PAUSES_SECONDS = (0.0, 0.0, 0.05, 0.1, 0.2, 0.4, 0.8)
 """Between attempts. Together they outlast the second that a request's name contains."""
@@ -38,7 +38,7 @@ async def edit(
 ) -> Manifest:
     """Merge ``change`` into the object that was read as ``live``, and return the updated object.
 
-    Prints the advice of ``build_advice`` to the error output. Fields that an earlier plugin has set
+    Prints the advice of ``build_advice`` to the error output. Fields of ``_FORMER_MANAGER``
     lose their manager, so that Flux leaves them alone.
 
     Raises:

@@ -84,7 +84,7 @@ def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | No
     is_at_home = "" in registered
     is_known = _is_owned(zone, observed.objects.get(("StatefulSet", zone.name), {}))
     leader = diagnose(observed, zone_uuid=uuid).leader
-    # A single server of 0.5 runs in any namespace. Do not stop one that was moved in this way.
+    # A single server may be active in another namespace than its members name. Do not stop it.
     if leader and leader.activation == "active" and (is_at_home or (is_known and mark is None)):
         if certified:
             return IssueCertificates(tuple(sorted(certified)))

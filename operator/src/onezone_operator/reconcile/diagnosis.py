@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.identity import is_bootstrapped
-from onezone_operator.reconcile.quorum import Diagnosis, Health, majority
+from onezone_operator.reconcile.quorum import Diagnosis, Health, find_conversion, majority
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +59,9 @@ def _sentence(observed: ObservedZone, diagnosis: Diagnosis) -> str:
         case Health.HEALTHY | Health.PARTIAL:
             away = sorted({member.name for member in diagnosis.members} - diagnosis.healthy)
             return followers if not away else f"{followers}; away or behind: {', '.join(away)}"
+        case Health.CONVERTING:
+            cause = find_conversion(observed.reports.values()).rstrip(".")
+            return f"No calls are served, because {cause}"
         case Health.NO_LEADER:
             return f"{answering} of {voters} voters answer{fenced_note}, but none leads"
         case Health.NO_QUORUM:

@@ -65,8 +65,7 @@ def essence(report: ServerReport) -> ServerReport:
             servers={name: _round_fitness(server) for name, server in fitness.servers.items()},
             leader_stays=without_figures(fitness.leader_stays),
         ),
-        problems=report.problems
-        and tuple(
+        problems=tuple(
             problem.model_copy(update={"text": without_figures(problem.text)})
             for problem in report.problems
         ),

@@ -79,7 +79,7 @@ def _has_lost_authority(observed: ObservedZone, now: datetime) -> bool:
 
 
 def predates_keys(zone: OneZone, observed: ObservedZone) -> bool:
-    """Return True if the StatefulSet is that of 0.1, which had no SSH key and no ``one_key``."""
+    """Return True if the StatefulSet has no SSH key: its zone never had that or ``one_key``."""
     live = observed.objects.get(("StatefulSet", zone.name))
     volumes = live["spec"]["template"]["spec"].get("volumes", ()) if live else None
     return volumes is not None and all(volume["name"] != "ssh" for volume in volumes)

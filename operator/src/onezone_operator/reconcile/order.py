@@ -107,7 +107,7 @@ _SERVERS = (
     _skipped_if_refused(routing.plan_route, "Point the leader Service at the leader", _QUORUM),
     Row(keys.plan_lost_keys, "Wait for lost keys"),
     Row(lost_volumes.plan_lost_data, "Wait for a restore, if too many volumes are empty"),
-    Row(steady.plan_without_quorum, "Start missing pods, and wait for a leader with a quorum"),
+    Row(steady.plan_without_quorum, "Start missing pods, and wait for a leader that serves"),
     Row(level.plan_level, "Hold or release the zone's level", _QUORUM),
     Row(standby.plan_promotion, "Promote a standby", _QUORUM),
     _skipped_if_refused(volumes.plan_volume_change, "Apply `spec.storage`", _QUORUM),
@@ -131,7 +131,7 @@ _REST = (
     _never_blocking(
         losses.plan_loss, "Report lost or unusable keys and data", (Need.IDLE_OR_FENCED,)
     ),
-    _never_blocking(upgrade.plan_blocked_upgrade, "Report an image that is held back", _IDLE),
+    _never_blocking(upgrade.plan_held_image, "Report an image that is held back", _IDLE),
     _never_blocking(children.plan_console, "Apply the console's objects", (Need.DATABASE,)),
     _never_blocking(console.plan_spare_console, "Delete unused ones", (Need.DATABASE,)),
     _never_blocking(results.plan_results, "Refresh the conditions of finished tasks and backups"),
@@ -143,7 +143,6 @@ _REST = (
     _never_blocking(companions.plan_companion_change, "Apply FireEdge and OneFlow"),
     _never_blocking(companions.plan_companion_wait, "Wait for them", (Need.IDLE_OR_FENCED,)),
     _never_blocking(patches.plan_prune_protection, "Protect volumes and keys from pruning"),
-    Row(backup_status.plan_backup_report, "Tell the zone the state of its backups", _QUORUM),
     _never_blocking(unsealing.plan_after_bundle, "Finish the restore of a sealed backup"),
     _never_blocking(backups.plan_deposit, "Encrypt the spec and Secrets for sealed backups", _KEYS),
     _never_blocking(patches.plan_labels, "Apply `spec.labels` to Secrets and PVCs"),
@@ -151,6 +150,7 @@ _REST = (
     _never_blocking(
         protocols.plan_switch_wait, "Report what a switch of protocols awaits", (Need.AWAKE, *_IDLE)
     ),
+    Row(backup_status.plan_backup_report, "Tell the zone the state of its backups", _QUORUM),
     _never_blocking(
         protection.plan_protection, "Protect the credentials", (Need.QUORUM, Need.IDLE_OR_FENCED)
     ),

@@ -6,14 +6,10 @@ backup turns it off.
 
 from dataclasses import dataclass
 
-from onezone_operator.models.observed import ServerReport
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import CredentialsStatus
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import Step, Wait
-
-_LEVEL = 7
-"""The first level that supports protection."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,22 +36,10 @@ def plan_protection(zone: OneZone, diagnosis: Diagnosis) -> ProtectCredentials |
         return None
     if leader.credentials == "converting":
         return Wait("ProtectionPending", "Waiting until the zone has converted its credentials")
-    if obstacle := _obstacle(leader):
-        return Wait("ProtectionRefused", f"spec.protectCredentials {obstacle}", is_slow=True)
-    if not leader.credentials or leader.level is None or leader.level.zone < _LEVEL:
-        return Wait("ProtectionPending", f"Waiting until the zone serves at level {_LEVEL}")
-    return ProtectCredentials(leader.name)
-
-
-def _obstacle(leader: ServerReport) -> str:
-    """Return what a user must do before the zone can be protected, or "" if nothing."""
-    if leader.level is None or leader.level.known < _LEVEL:
-        return f"needs a newer spec.image, which supports level {_LEVEL}"
     if leader.standby is not None:
-        return "applies to a standby only after its promotion: protect the primary"
-    if leader.level.zone < _LEVEL and leader.level.is_held:
-        return f"needs level {_LEVEL}: set spec.updateStrategy.holdLevel to false"
-    return ""
+        text = "applies to a standby only after its promotion: protect the primary"
+        return Wait("ProtectionRefused", f"spec.protectCredentials {text}", is_slow=True)
+    return ProtectCredentials(leader.name)
 
 
 def build_credentials_status(zone: OneZone, diagnosis: Diagnosis) -> CredentialsStatus | None:

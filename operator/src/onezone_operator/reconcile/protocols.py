@@ -28,12 +28,10 @@ from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.objects.drift import plan_drift
 from onezone_operator.reconcile.quorum import Diagnosis, diagnose
 from onezone_operator.reconcile.servers.membership import own_members
+from onezone_operator.reconcile.servers.upgrade import find_outdated
 from onezone_operator.reconcile.steps import SetZoneEndpoint, SwitchProtocols, Wait
 from onezone_operator.resources.configuration import read_protocols
 from onezone_operator.resources.tls import is_named, read_pod_tls
-
-BOTH_LEVEL = 6
-"""From this zone level on, servers can take both protocols, and update their endpoints."""
 
 _OPPOSITE: dict[Protocols, Protocols] = {"HTTP": "HTTPS", "HTTPS": "HTTP"}
 
@@ -63,7 +61,7 @@ def choose_stage(zone: OneZone, observed: ObservedZone, now: datetime) -> Stage:
         return Stage(wanted)
     current = zone.status.tls
     if current is None or _OPPOSITE.get(current.protocols) in present:
-        # The status is from an earlier operator, or was lost or restored.
+        # The status was lost or restored.
         current = template or wanted
         if "HTTPS" in present and current.protocols == "Both":
             current = current.at("Both", "https")
@@ -108,7 +106,10 @@ def _advance(
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     lacking = _wait_for_certificate(zone, observed, now) if current.scheme == "http" else None
     if current.protocols != "Both":
-        wait = _wait_for_level(diagnosis) or lacking
+        if outdated := find_outdated(observed):
+            message = f"The change of spec.tls waits: {outdated}"
+            return Stage(current, Wait("LevelTooLow", message, is_slow=True))
+        wait = _wait("a leader") if diagnosis.leader is None else lacking
         return Stage(current, wait) if wait else Stage(current.at("Both", current.scheme))
     if current.scheme != wanted.scheme:
         wait = lacking or _wait_for_servers(zone, observed, diagnosis, present)
@@ -117,24 +118,6 @@ def _advance(
         return Stage(wanted)  # The spec was reverted, and no client has moved.
     client = next(_unmoved_clients(zone, observed, diagnosis, now), None)
     return Stage(current, _wait(client)) if client else Stage(wanted)
-
-
-def _wait_for_level(diagnosis: Diagnosis) -> Wait | None:
-    """Return None if the leader reports a zone level that supports both protocols, or else a
-    ``Wait``.
-
-    The *level* is the version of features and formats that all servers support. It must be at least
-    ``BOTH_LEVEL``.
-    """
-    if diagnosis.leader is None:
-        return _wait("a leader")
-    level = diagnosis.leader.level
-    if level is not None and level.zone >= BOTH_LEVEL:
-        return None
-    is_held = level is not None and level.is_held
-    remedy = "set spec.updateStrategy.holdLevel to false" if is_held else "upgrade all servers"
-    message = f"The change of spec.tls waits for zone level {BOTH_LEVEL}: {remedy}"
-    return Wait("LevelTooLow", message, is_slow=True)
 
 
 def _wait_for_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -> Wait | None:

@@ -19,6 +19,8 @@ Heartbeats are answered several times a second, so this is far more than a slow 
 CATCH_UP_LAG = 1000
 """Entries. A voter further behind than this would slow down or stop commits if it were needed."""
 
+_LEADING = frozenset({"leader", "solo"})
+
 _NO_SERVER = -1
 """``leader_id`` of a server that knows no leader."""
 
@@ -38,6 +40,8 @@ class Health(StrEnum):
     """One leader, and every member follows it."""
     PARTIAL = "Partial"
     """One leader with a quorum; some member does not follow."""
+    CONVERTING = "Converting"
+    """A leader converts the data of an earlier release. Until then the zone serves no calls."""
     NO_LEADER = "NoLeader"
     """A quorum answers, but no server leads: an election, or trouble between the servers."""
     NO_QUORUM = "NoQuorum"
@@ -166,9 +170,10 @@ def _with_leader(leader: ServerReport, reports: Mapping[str, ServerReport]) -> D
 
 
 def _without_leader(reports: Mapping[str, ServerReport]) -> Diagnosis:
-    """Diagnose a zone in which no answering server leads.
+    """Diagnose a zone in which no answering server leads and serves.
 
-    The health is NoLeader, NoQuorum, Uncertain, or Unknown if no report lists the members.
+    The health is Converting, NoLeader, NoQuorum, Uncertain, or Unknown if no report lists the
+    members.
     """
     members = _known_members(reports)
     if not members:
@@ -176,7 +181,7 @@ def _without_leader(reports: Mapping[str, ServerReport]) -> Diagnosis:
     voters = [member for member in members if member.voter]
     answering = [reports[member.name] for member in voters if member.name in reports]
     if len(answering) >= majority(len(voters)):
-        health = Health.NO_LEADER
+        health = Health.CONVERTING if find_conversion(answering) else Health.NO_LEADER
     else:
         # A voter forgets its leader before it campaigns. If one still has a leader that we cannot
         # reach, it may be the operator that is partitioned.
@@ -188,8 +193,18 @@ def _without_leader(reports: Mapping[str, ServerReport]) -> Diagnosis:
     return Diagnosis(health, None, members, frozenset(), False)
 
 
+def find_conversion(reports: Iterable[ServerReport]) -> str:
+    """Return why the zone is closed, in the words of a leader that converts it, or else ""."""
+    return next((it.closed for it in reports if it.closed and it.state in _LEADING), "")
+
+
 def _is_leading(report: ServerReport) -> bool:
-    return report.state in {"leader", "solo"} and report.serving
+    """Return True if the server leads and serves.
+
+    A standby counts even while closed: it stays so as long as its primary, and can be promoted.
+    """
+    is_open = not report.closed or report.standby is not None
+    return report.state in _LEADING and report.serving and is_open
 
 
 def _is_following(

@@ -1,8 +1,7 @@
 """Plans to refresh the conditions of a finished OneZoneTask or OneZoneBackup (a request).
 
 GitOps tools judge a resource by the rules of kstatus. They would misread a request whose spec has
-changed since it finished, or that failed under an older operator, which did not write the condition
-Stalled.
+changed since it finished, or whose stored failure lacks the condition Stalled.
 """
 
 from datetime import datetime

@@ -17,6 +17,7 @@ from onezone_operator.reconcile.steps import (
 from onezone_operator.resources.children import Shape
 
 _AWAITED = {
+    Health.CONVERTING: "waiting until the zone opens",
     Health.NO_LEADER: "waiting for an election",
     Health.NO_QUORUM: "waiting for them to come back",
     Health.SPLIT: "nothing is changed, see the servers' logs",

@@ -177,7 +177,7 @@ class SetCredentialsOwner(Step):
 
 @dataclass(frozen=True, slots=True)
 class ProtectObjects(Step):
-    """Annotate kept objects that an earlier release created, so that Argo CD never prunes them."""
+    """Annotate kept objects that lack the annotations, so that Argo CD never prunes them."""
 
     objects: tuple[tuple[str, str], ...]
 

@@ -18,8 +18,6 @@ from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 from onezone_operator.reconcile.quorum import Diagnosis, majority
 from onezone_operator.reconcile.servers.fitness import (
     RELEASED,
-    build_hand_over,
-    can_keep,
     find_objection,
     qualify,
     read_fitness,
@@ -28,6 +26,7 @@ from onezone_operator.reconcile.servers.fitness import (
 from onezone_operator.reconcile.servers.lost_nodes import is_node_lost
 from onezone_operator.reconcile.servers.membership import build_registration, own_members
 from onezone_operator.reconcile.steps import (
+    BEST_SERVER,
     DeleteObject,
     DeleteVolume,
     HandOver,
@@ -115,7 +114,7 @@ def _plan_hand_over(
         return fail(task, fault, now)
     fitness = read_fitness(observed, diagnosis)
     asked = task.spec.despite or ()
-    despite = tuple(sorted(set(asked))) if can_keep(diagnosis) else ()
+    despite = tuple(sorted(set(asked)))
     is_reached = leader == wanted if wanted else task.status.former_leader not in {None, leader}
     if is_reached and despite in {(), fitness[leader].despite}:
         return succeed(task, _who_leads(task, leader, fitness[leader]), now)
@@ -133,7 +132,7 @@ def _plan_hand_over(
     if now - datetime.fromisoformat(task.status.started_at) > HAND_OVER_WITHIN:
         return fail(task, f"{leader} still leads. {task.status.message}", now)
     if wanted is None:
-        return build_hand_over(task, observed, diagnosis)
+        return HandOver(task, leader, None, BEST_SERVER)
     if wanted not in diagnosis.healthy:
         return Wait("HandOverWaiting", f"Waiting for {wanted} to follow before it can lead")
     ids = {member.name: member.id for member in diagnosis.members}
@@ -145,7 +144,7 @@ def _who_leads(task: OneZoneTask, leader: str, fitness: Fitness) -> str:
     faults.
     """
     text = f"{leader} leads" if task.is_started else f"{leader} leads already"
-    return text + qualify(leader, fitness, is_asked_to_stay=bool(task.spec.despite))
+    return text + qualify(leader, fitness)
 
 
 def _plan_release(
@@ -205,7 +204,7 @@ def _plan_replacement(
         if veto:
             return Wait("TooFewHealthyServers", veto, is_trouble=True)
         if leader == server and not would_hand_back(observed, diagnosis):
-            return build_hand_over(task, observed, diagnosis)
+            return HandOver(task, leader, None, BEST_SERVER)
         return RemoveMember(server, member.id, leader)
     step = _plan_volume_deletion(observed, task, ordinal=ordinal, zone=zone, leader=leader)
     if step is not None:

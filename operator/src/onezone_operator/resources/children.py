@@ -42,9 +42,7 @@ class Shape:
         live_stateful_set: the existing StatefulSet.
         forced_bootstrap: the request to rebuild the zone, as JSON, or empty.
         restore_storage: the storage of the backup that a server restores before it starts.
-        keeps_volumes: has no effect, since the StatefulSet always retains its volumes.
         backup_storages: the storages of existing and future backups.
-        releases_volumes: has no effect either.
         import_digest: the digest of the approved import, until the first server has run it.
         recovery_key: the Secret with the key of the backup that a server restores.
         placement: the limits to set; None keeps those of the existing StatefulSet.
@@ -58,9 +56,7 @@ class Shape:
     live_stateful_set: Manifest | None = None
     forced_bootstrap: str = ""
     restore_storage: BackupStorage | None = None
-    keeps_volumes: bool = False
     backup_storages: tuple[BackupStorage, ...] = ()
-    releases_volumes: bool = False
     import_digest: str = ""
     recovery_key: SecretReference | None = None
     retired_bootstrap: str = ""

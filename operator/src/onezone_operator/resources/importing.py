@@ -57,7 +57,7 @@ def dry_run_name(zone: OneZone, source: ImportSource) -> str:
     described = source.model_dump(exclude={"storage": {"s3": {"web_identity"}}})
     inputs: list[object] = [zone.metadata.uid, described, zone.spec.image, config_digest(zone)]
     inputs += [build_resources(zone, zone.spec.job_resources), zone.spec.outbound.model_dump()]
-    # These count only if they are set, so that the Job of an older operator keeps its name.
+    # These count only if they are set, so that a new field leaves a running Job its name.
     s3 = source.storage.s3 if source.storage else None
     optional = (
         s3.web_identity.model_dump() if s3 and s3.web_identity else None,

@@ -32,7 +32,11 @@ from onezone_operator.resources.pod_settings import adapt_pod, build_affinity, b
 from onezone_operator.resources.sealing import build_recovery_access, build_sealing_access
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.standby import build_standby_access
-from onezone_operator.resources.startup import build_preparation_command, build_startup_probe
+from onezone_operator.resources.startup import (
+    REQUEST_VARIABLE,
+    build_preparation_command,
+    build_startup_probe,
+)
 from onezone_operator.resources.storages import Access, build_access_to
 from onezone_operator.resources.tls import api_secret_name
 
@@ -86,7 +90,7 @@ def build_pod_template(
         "labels": naming.object_labels(zone.name),
         "annotations": {naming.CONFIG_ANNOTATION: config_digest(zone)},
     }
-    if zone.is_closed_copy:  # Servers of 0.5 would join the original.
+    if zone.is_closed_copy:  # Cut off from the original from the start.
         metadata["annotations"][naming.FENCED_ANNOTATION] = "true"
     return adapt_pod(zone, {"metadata": metadata, "spec": spec})
 
@@ -146,7 +150,7 @@ def _keys(zone: OneZone) -> Access:
 def _preparation(zone: OneZone, access: Access) -> dict[str, Any]:
     """Build the init container, whose ``onedb prepare`` restores or rebuilds on request."""
     forced_bootstrap = {
-        "name": "ONED_FOUNDING",
+        "name": REQUEST_VARIABLE,
         "valueFrom": _key(zone, naming.FORCED_BOOTSTRAP_KEY),
     }
     return {

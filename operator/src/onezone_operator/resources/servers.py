@@ -18,8 +18,6 @@ def build_stateful_set(
     replicas: int,
     zone_uuid: str,
     live: Manifest | None = None,
-    keeps_volumes: bool = False,
-    releases_volumes: bool = False,
     restore_storage: BackupStorage | None = None,
     import_digest: str = "",
     recovery_key: SecretReference | None = None,
@@ -35,10 +33,7 @@ def build_stateful_set(
         restore_storage: mounted in the init container during a restore.
         recovery_key: likewise.
         import_digest: the digest of the approved import, until the first server has run it.
-        keeps_volumes: has no effect, since the StatefulSet always retains its volumes.
-        releases_volumes: likewise.
     """
-    del keeps_volumes, releases_volumes
     claims = [_claim(zone, zone_uuid)]
     if live is not None:
         claims = [_copy_claim(each) for each in live["spec"]["volumeClaimTemplates"]]

@@ -1,9 +1,10 @@
-"""Builds the two fields that matter only while a server's pod starts.
+"""Builds the fields that matter only while a server's pod starts.
 
-They are the command of the init container and the startup probe. Both work with the image of every
-release. A change of them must restart no pod: see ``kube.revisions``.
+They are the startup probe, and the init container's command and request. A change of them must
+restart no pod: see ``kube.revisions``.
 """
 
+import copy
 from typing import Any
 
 from onezone_operator import naming
@@ -16,7 +17,13 @@ _ATTEMPTS = 5
 
 _PREPARE = ("onedb", "prepare", "--config", f"/etc/one/{naming.CONFIG_KEY}")
 
-_IF_REQUESTED = '[ -z "$ONED_REBUILD$ONED_FOUNDING" ] || exec "$@"; echo Nothing to prepare.'
+REQUEST_VARIABLE = "ONED_REBUILD"
+"""The init container's variable that requests a rebuild."""
+
+FORMER_VARIABLE = "ONED_FOUNDING"
+"""Its name in a stored StatefulSet that still has a former startup."""
+
+_IF_REQUESTED = f'[ -z "${REQUEST_VARIABLE}" ] || exec "$@"; echo Nothing to prepare.'
 
 _WAIT = """\
 import os, socket, sys, time
@@ -33,7 +40,7 @@ while answer[9:12] != b"200" and time.monotonic() < deadline:
 sys.exit(0 if answer else "the server does not answer on its admin port")
 """
 
-_PROBE_OF_0_6 = {
+_FORMER_PROBE = {
     "httpGet": {"path": "/livez", "port": "admin", "scheme": "HTTP"},
     "periodSeconds": 2,
     "timeoutSeconds": 2,
@@ -68,12 +75,25 @@ def build_startup_probe(
 
 
 def with_former_startup(template: dict[str, Any]) -> dict[str, Any]:
-    """Return a copy of the servers' pod template, with both fields as 0.6 set them."""
+    """Return a copy of the servers' pod template, with these fields in their first form.
+
+    The hash that is stored on pods covers that form, so it must never change.
+    """
     former: dict[str, dict[str, Any]] = {
         naming.PREPARATION: {"command": list(_PREPARE)},
-        naming.CONTAINER: {"startupProbe": _PROBE_OF_0_6},
+        naming.CONTAINER: {"startupProbe": _FORMER_PROBE},
     }
-    spec = dict(template["spec"])
+    spec = with_variable(template["spec"], FORMER_VARIABLE)
     for kind in spec.keys() & {"initContainers", "containers"}:
         spec[kind] = [container | former.get(container["name"], {}) for container in spec[kind]]
     return {**template, "spec": spec}
+
+
+def with_variable(spec: dict[str, Any], name: str) -> dict[str, Any]:
+    """Return a copy of a pod's spec, in which the variable that requests a rebuild has ``name``."""
+    spec = copy.deepcopy(spec)
+    for container in spec.get("initContainers", ()):
+        for variable in container.get("env", ()):
+            if variable["name"] in {REQUEST_VARIABLE, FORMER_VARIABLE}:
+                variable["name"] = name
+    return spec

@@ -23,6 +23,7 @@ from onezone_operator.zone.codec import (
     decode_answer,
     encode_call,
     parse_companion_access,
+    parse_data_migrations,
     parse_endpoint,
     parse_report,
 )
@@ -108,6 +109,11 @@ class ZoneClient:
         """Read the ENDPOINT in the zone's template."""
         return parse_endpoint(await self._call(address, "one.zone.info", session, address.zone_id))
 
+    async def read_data_migrations(self, address: ApiAddress, session: str) -> tuple[str, ...]:
+        """Read the names of the unfinished data migrations."""
+        answer = await self._call(address, "one.zone.migrations", session, address.zone_id)
+        return parse_data_migrations(answer)
+
     async def set_endpoint(self, address: ApiAddress, session: str, *, endpoint: str) -> None:
         """Set the ENDPOINT in the zone's template, and keep its other attributes."""
         template = f'ENDPOINT = "{endpoint}"'
@@ -176,9 +182,7 @@ class ZoneClient:
         With ``keep_accounts``, the zone's own users and groups move into the federation.
         """
         password = session.partition(":")[2]
-        # Servers of earlier releases refuse a third parameter.
-        keeping = (True,) if keep_accounts else ()
-        await self._call(address, "one.federation.join", session, token, password, *keeping)
+        await self._call(address, "one.federation.join", session, token, password, keep_accounts)
 
     async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
         """Make a standby zone take over from its primary. ``mode``: planned, disaster or force."""

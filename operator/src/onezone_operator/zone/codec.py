@@ -101,8 +101,23 @@ def parse_endpoint(zone: Any) -> str:
         raise ZoneError("the server's description of its zone is unreadable") from error
 
 
+def parse_data_migrations(answer: Any) -> tuple[str, ...]:
+    """Read the names in the answer of ``one.zone.migrations``.
+
+    Raises:
+        ZoneError: it is malformed.
+    """
+    try:
+        migrations = ET.fromstring(answer)  # noqa: S314 - expat limits
+    except (ET.ParseError, TypeError) as error:
+        raise ZoneError("the server's list of data migrations is unreadable") from error
+    return tuple(_text(migration.findtext("NAME", "")) for migration in migrations)
+
+
 def parse_report(data: Any) -> ServerReport:
     """Parse the JSON of a server's ``/status`` (docs/reference/admin-api.md).
+
+    Only the fields about Raft are required, so that a zone of any release can be hibernated.
 
     Raises:
         ZoneError: something is missing or of another type.
@@ -139,9 +154,10 @@ def parse_report(data: Any) -> ServerReport:
             time=_parse_time(data["time"]) if data.get("time") else None,
             last_revert=_typed(data.get("last_revert", ""), str),
             takeover=_typed(data.get("takeover", ""), str)[:_TEXT_MAX],
-            problems=None if data.get("problems") is None else _parse_problems(data["problems"]),
+            problems=_parse_problems(data.get("problems") or ()),
             backup=_parse_backup(data["backup"]) if data.get("backup") else None,
             credentials=_text(data.get("credentials") or ""),
+            closed=_text(data.get("closed") or ""),
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error

@@ -47,6 +47,10 @@ class ZoneApi(Protocol):
         """Read the ENDPOINT in the zone's template."""
         ...
 
+    async def read_data_migrations(self, address: ApiAddress, session: str) -> tuple[str, ...]:
+        """Read the names of the unfinished data migrations."""
+        ...
+
     async def set_endpoint(self, address: ApiAddress, session: str, *, endpoint: str) -> None:
         """Set the ENDPOINT in the zone's template, and keep its other attributes."""
         ...

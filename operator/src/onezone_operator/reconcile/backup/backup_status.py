@@ -18,9 +18,6 @@ from onezone_operator.reconcile.quorum import diagnose
 from onezone_operator.reconcile.steps import SendBackupReport
 from onezone_operator.reconcile.verdict import Verdict
 
-REPORTING_LEVEL = 7
-"""From this zone level on, a zone stores the state of its scheduled backups."""
-
 
 def build_backup_status(
     zone: OneZone, observed: ObservedZone, now: datetime
@@ -113,14 +110,13 @@ def plan_backup_report(
 ) -> SendBackupReport | None:
     """Return the step that sends the backup report to the zone's leader, if its copy is outdated.
 
-    Return None if it is current, or if the zone is hibernated, has no quorum or is too old to store
-    a report.
+    Return None if it is current, or if the zone is hibernated or has no leader that serves.
     """
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     leader = diagnosis.leader
     if zone.spec.hibernated or not diagnosis.is_quorate or leader is None:
         return None
-    if leader.backup is None or leader.level is None or leader.level.zone < REPORTING_LEVEL:
+    if leader.backup is None:
         return None
     report = build_backup_report(zone, observed, now)
     return None if report == leader.backup else SendBackupReport(leader.name, report)

@@ -7,30 +7,15 @@ preview tells the user what it will do.
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 
-_RECOVERY_LEVEL = 6
-"""A server that supports this zone level keeps the accounts of its slaves."""
-
 
 def find_refusal(zone: OneZone, task: OneZoneTask) -> str | None:
-    """Return an error message if the task sets rollBackAccounts but cannot use it, or else None.
-
-    The option needs a master zone whose servers are recent enough.
-    """
+    """Return an error message if the task sets rollBackAccounts but cannot use it, or else None."""
     if not task.spec.roll_back_accounts:
         return None
     federation = zone.status.federation
     if federation is None or federation.role != "master":
         return "rollBackAccounts is only for the master of a federation, and this zone is none"
-    if _is_older(zone):
-        return "rollBackAccounts needs servers of a later release: upgrade the zone first"
     return None
-
-
-def _is_older(zone: OneZone) -> bool:
-    """Return True if the status shows that all servers are too old to recover accounts from
-    slaves.
-    """
-    return zone.status.level is not None and zone.status.level.latest < _RECOVERY_LEVEL
 
 
 def describe(zone: OneZone, task: OneZoneTask) -> list[str]:
@@ -39,11 +24,6 @@ def describe(zone: OneZone, task: OneZoneTask) -> list[str]:
         return []
     if federation.role != "master":
         effect = "The zone is a slave: it copies users and other shared objects from its master."
-    elif _is_older(zone):
-        effect = (
-            "The zone is a master of an earlier release: all zones of its federation lose their"
-            " newer users and other shared objects. Upgrade it, or promote a slave, first."
-        )
     elif task.spec.roll_back_accounts:
         effect = (
             "The zone is a master. No zone can change users or other shared objects until you run"

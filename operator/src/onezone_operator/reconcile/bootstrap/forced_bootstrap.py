@@ -26,6 +26,7 @@ from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.servers.federation import explain_federation
 from onezone_operator.reconcile.servers.lost_volumes import find_deleted
 from onezone_operator.reconcile.servers.membership import known_size
+from onezone_operator.reconcile.servers.upgrade import find_outdated
 from onezone_operator.reconcile.steps import ApplyObjects, DeleteObject, SetReplicas, Step, Wait
 from onezone_operator.reconcile.tasks import active_task, fail, report, start, succeed
 from onezone_operator.resources.children import (
@@ -179,6 +180,8 @@ def _preview(
         return f"Stopping {deleted} would destroy a deleted PVC: see the zone's status", []
     if zone.spec.hibernated:
         return "The zone is hibernated: wake it first (spec.hibernated)", []
+    if outdated := find_outdated(observed):
+        return f"The zone cannot be rebuilt: {outdated}", []
     if task.spec.type == "RecoverQuorum" and zone.is_closed_copy:
         return opening.preview(zone, observed, task)
     if task.spec.type == "RecoverQuorum":

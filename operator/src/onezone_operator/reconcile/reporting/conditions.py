@@ -29,7 +29,7 @@ from onezone_operator.reconcile.servers.hibernation import is_asleep
 from onezone_operator.reconcile.servers.rollout import outdated_pods
 from onezone_operator.reconcile.servers.routing import route_difference
 from onezone_operator.reconcile.servers.spread import judge_spread
-from onezone_operator.reconcile.servers.upgrade import find_blocked
+from onezone_operator.reconcile.servers.upgrade import plan_held_image
 from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
 from onezone_operator.reconcile.servers.volumes import judge_volumes
 from onezone_operator.reconcile.steps import (
@@ -164,7 +164,7 @@ def _quorate(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Ver
     match finding.health:
         case Health.HEALTHY | Health.PARTIAL:
             status: Literal["True", "False", "Unknown"] = "True"
-        case Health.UNKNOWN | Health.UNCERTAIN | Health.NO_LEADER:
+        case Health.UNKNOWN | Health.UNCERTAIN | Health.NO_LEADER | Health.CONVERTING:
             status = "Unknown"
         case Health.NOT_BOOTSTRAPPED | Health.NO_QUORUM | Health.SPLIT | Health.HIBERNATED:
             status = "False"
@@ -180,6 +180,8 @@ def _leader_elected(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
         return Verdict("False", "NotBootstrapped", "The zone's database does not exist yet")
     if zone.spec.hibernated:
         return Verdict("False", "Hibernated", "The zone is hibernated (spec.hibernated)")
+    if diagnosis.health is Health.CONVERTING:
+        return Verdict("Unknown", str(diagnosis.health), "The leader does not serve yet")
     if diagnosis.health in {Health.UNKNOWN, Health.UNCERTAIN}:
         return Verdict("Unknown", str(diagnosis.health), "No leader is confirmed by a quorum")
     return Verdict("False", str(diagnosis.health), "No server leads with a quorum")
@@ -301,9 +303,8 @@ def _config_in_sync(zone: OneZone, observed: ObservedZone) -> Verdict:
         names = ", ".join(sorted(f"{kind} {name}" for kind, name in observed.contested))
         text = f"Another controller or webhook keeps overwriting {names}"
         return Verdict("False", "ObjectsContested", text)
-    blocked = find_blocked(zone, observed)
-    if blocked is not None:
-        return Verdict("False", "UpgradeBlocked", f"The image is not rolled out: {blocked}")
+    if (held := plan_held_image(zone, observed)) is not None:
+        return Verdict("False", held.reason, held.message)
     differing = template_difference(zone, live)
     if differing is not None:
         # The status is written before the step that updates it, or the zone is paused.

@@ -6,7 +6,6 @@ from dataclasses import replace
 from onezone_operator.models.observed import Fitness, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis
-from onezone_operator.reconcile.reporting.remedies import choose_remedy
 from onezone_operator.reconcile.servers.fitness import read_fitness
 from onezone_operator.reconcile.verdict import Verdict
 
@@ -58,7 +57,7 @@ def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
     leader = diagnosis.leader
     if not servers:
         return Verdict("Unknown", "FitnessUnknown", "No server reports its fitness")
-    lines = [line for name, fitness in servers.items() for line in _lines(zone, name, fitness)]
+    lines = [line for name, fitness in servers.items() for line in _lines(name, fitness)]
     impaired = [name for name, fitness in servers.items() if fitness.impairing]
     successors = {voter.name for voter in diagnosis.voters} - {leader.name} if leader else set()
     if leader and successors and not any(_could_serve(servers[name]) for name in successors):
@@ -86,17 +85,16 @@ def _could_serve(fitness: Fitness) -> bool:
     return fitness.state != "unreachable" and not is_critical
 
 
-def _lines(zone: OneZone, name: str, fitness: Fitness) -> list[str]:
+def _lines(name: str, fitness: Fitness) -> list[str]:
     """Return one server's message lines: its impairments, missing report, or pinned leadership."""
     lines = [
-        f"{name} {impairment.detail} ({impairment.name}). "
-        + choose_remedy(zone, name, impairment.name, impairment.remedy)
+        f"{name} {impairment.detail} ({impairment.name}). {impairment.remedy}"
         for impairment in fitness.impairments
     ]
     if fitness.state == "unreachable":
         lines.append(f"{name} is unreachable.")
     elif fitness.state not in {"fit", "impaired"}:
-        lines.append(f"{name} runs a release that reports no fitness.")
+        lines.append(f"{name} has not reported its fitness.")
     if fitness.despite:
         lines.append(
             f"{name} is kept as the leader despite {', '.join(fitness.despite)},"

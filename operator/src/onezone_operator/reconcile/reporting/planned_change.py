@@ -15,7 +15,14 @@ MAX_WAIT = timedelta(minutes=5)
 """A zone that is not ready this long after the operator's last step is in trouble."""
 
 _AWAITS_SERVERS = frozenset(
-    {"ServerNotReady", Health.NO_LEADER, Health.NO_QUORUM, Health.UNCERTAIN, Health.UNKNOWN}
+    {
+        "ServerNotReady",
+        Health.CONVERTING,
+        Health.NO_LEADER,
+        Health.NO_QUORUM,
+        Health.UNCERTAIN,
+        Health.UNKNOWN,
+    }
 )
 """Waits that degrade a zone, but also occur while its servers restart."""
 

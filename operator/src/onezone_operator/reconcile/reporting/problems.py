@@ -1,6 +1,5 @@
 """Builds ``status.problems``: the zone's unresolved problems, as its servers report them."""
 
-from collections.abc import Iterator
 from datetime import datetime
 
 from onezone_operator.models.observed import ObservedZone, ServerReport
@@ -12,8 +11,6 @@ from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.profile import list_profile_problems
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.reporting.fitness import without_figures
-from onezone_operator.reconcile.reporting.remedies import choose_remedy
-from onezone_operator.reconcile.servers.fitness import read_fitness
 
 _RANKS = {"critical": 0, "degraded": 1}
 _OUTAGES = frozenset({"no_leader", "no_quorum"})
@@ -44,13 +41,10 @@ def list_problems(
     if zone.spec.hibernated or not is_bootstrapped(zone, observed):
         return []
     witness = _choose_witness(zone, observed, diagnosis)
-    if witness is not None and witness.problems is not None:
-        problems = list(witness.problems)
-    else:
-        problems = list(_derive_from_fitness(observed, diagnosis))
-    problems = [_with_own_remedy(zone, problem) for problem in problems]
+    problems = list(witness.problems if witness else ())
     names = {problem.name for problem in problems}
-    if diagnosis.leader is None and not names & _OUTAGES:
+    is_leaderless = diagnosis.leader is None and diagnosis.health is not Health.CONVERTING
+    if is_leaderless and not names & _OUTAGES:
         lacks_quorum = diagnosis.health in {Health.NO_QUORUM, Health.UNKNOWN}
         problems.append(
             ProblemStatus(
@@ -87,58 +81,21 @@ def choose_verdict(health: Health, problems: list[ProblemStatus]) -> str:
     return str(health)
 
 
-def _with_own_remedy(zone: OneZone, problem: ProblemStatus) -> ProblemStatus:
-    """Return a server's problem with the advice for Kubernetes."""
-    remedy = choose_remedy(zone, problem.server, problem.name, problem.remedy)
-    return problem.model_copy(update={"remedy": remedy})
-
-
 def _choose_witness(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> ServerReport | None:
-    """Return the report to take the list of problems from, or None if no suitable one has a list.
+    """Return the report to take the list of problems from, or None if there is none.
 
-    It is the leader's, or else that of the first unfenced server of this zone, which must be
-    healthy if there is a leader.
+    It is the leader's, or else that of the first unfenced server of this zone.
     """
-    leader = diagnosis.leader
-    if leader is not None and leader.problems is not None:
-        return leader
+    if diagnosis.leader is not None:
+        return diagnosis.leader
     witnesses = (
         report
-        for name, report in sorted(observed.reports.items())
-        if report.problems is not None
-        and report.state != "fenced"
-        and report.zone_uuid == zone_uuid(zone, observed)
-        and (leader is None or name in diagnosis.healthy)
+        for _, report in sorted(observed.reports.items())
+        if report.state != "fenced" and report.zone_uuid == zone_uuid(zone, observed)
     )
     return next(witnesses, None)
-
-
-def _derive_from_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> Iterator[ProblemStatus]:
-    """Yield a problem for each unreachable server, and for each fault in a server's fitness.
-
-    This is the fallback for releases up to 0.5, which report no list of problems.
-    """
-    for server, fitness in read_fitness(observed, diagnosis).items():
-        if fitness.state == "unreachable":
-            yield ProblemStatus(
-                server=server,
-                name="unreachable",
-                severity="degraded",
-                text=f"{server} is down, fenced or cut off",
-                remedy="Check its pod, lift its fence, or repair the network.",
-                failover=True,
-            )
-        for impairment in fitness.impairments:
-            yield ProblemStatus(
-                server=server,
-                name=impairment.name,
-                severity=impairment.severity,
-                text=f"{server} {impairment.detail}",
-                remedy=impairment.remedy,
-                failover=True,
-            )
 
 
 def _essence(problem: ProblemStatus) -> tuple[str, ...]:

@@ -60,7 +60,6 @@ STALLING = frozenset(
         "ImportSecretUnusable",
         "InvalidConfig",
         "KeysUnusable",
-        "LevelNotHeld",
         "LoginRefused",
         "MasterWaiting",
         "NameTaken",

@@ -91,7 +91,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         history=_history(zone.status, planned, now)
         if not isinstance(step, Rest)
         else zone.status.history,
-        level=build_level_status(observed, diagnosis),
+        level=build_level_status(zone, observed, diagnosis),
         profile=build_profile_status(zone, observed),
         credentials=build_credentials_status(zone, diagnosis),
         federation=build_federation_status(zone, diagnosis),

@@ -1,20 +1,15 @@
-"""Reads the servers' fitness to lead, and chooses a successor by it.
+"""Reads the servers' fitness to lead.
 
 The servers detect their impairments themselves, and an impaired leader transfers leadership without
 the operator, unless an administrator keeps it as the leader despite them. Fitness never delays a
-step: it only decides which pod is replaced first, and which server leads next.
+step: it only decides which pod is replaced first, and whether a switchover is worthwhile.
 """
 
 from collections.abc import Collection
 from dataclasses import replace
 
 from onezone_operator.models.observed import Fitness, ObservedZone
-from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile.quorum import Diagnosis
-from onezone_operator.reconcile.steps import BEST_SERVER, HandOver
-
-KEEPING_LEVEL = 6
-"""From this zone level on, a leader can be kept despite its impairments."""
 
 RELEASED = "No leader is kept despite its impairments"
 
@@ -46,26 +41,6 @@ def read_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> dict[str, Fitn
     return by_server
 
 
-def build_hand_over(
-    task: OneZoneTask | None, observed: ObservedZone, diagnosis: Diagnosis
-) -> HandOver:
-    """Return the step that transfers leadership to the fittest follower, for ``task`` if given.
-
-    Normally the step lets the leader choose. It names the successor only if the leader's release is
-    too old to report fitness, and the followers differ in theirs.
-    """
-    leader = diagnosis.leader
-    assert leader is not None
-    ranks = _ranks_of_followers(observed, diagnosis)
-    if leader.fitness is not None or len(set(ranks.values())) <= 1:
-        return HandOver(task, leader.name, None, BEST_SERVER)
-    fittest = min(
-        (voter for voter in diagnosis.voters if voter.name in ranks),
-        key=lambda voter: ranks[voter.name],
-    )
-    return HandOver(task, leader.name, fittest.name, fittest.id)
-
-
 def would_hand_back(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
     """Return True if a transfer of leadership might be undone automatically.
 
@@ -79,12 +54,6 @@ def would_hand_back(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
         return False
     best = min(ranks.values())
     return best[0] > 0 and best > _rank(read_fitness(observed, diagnosis)[leader.name])
-
-
-def can_keep(diagnosis: Diagnosis) -> bool:
-    """Return True if the zone's feature level is high enough to keep an impaired leader."""
-    level = diagnosis.leader.level if diagnosis.leader else None
-    return level is not None and level.zone >= KEEPING_LEVEL
 
 
 def find_objection(server: str, fitness: Fitness, despite: Collection[str]) -> str:
@@ -103,16 +72,13 @@ def find_objection(server: str, fitness: Fitness, despite: Collection[str]) -> s
     )
 
 
-def qualify(leader: str, fitness: Fitness, *, is_asked_to_stay: bool) -> str:
+def qualify(leader: str, fitness: Fitness) -> str:
     """Return a clause to append to a message such as "zone-1 leads", or "" if none is needed.
 
-    The clause says that the leader is kept despite impairments, that the user asked for this
-    (``is_asked_to_stay``) but the zone is too old for it, or that the leader is impaired.
+    The clause says that the leader is kept despite impairments, or that it is impaired.
     """
     if fitness.despite:
         return f", and is kept despite {', '.join(fitness.despite)}"
-    if is_asked_to_stay:
-        return f", but is not kept: that needs zone level {KEEPING_LEVEL}"
     return f", but is impaired: {_describe(leader, fitness)}" if fitness.impairing else ""
 
 

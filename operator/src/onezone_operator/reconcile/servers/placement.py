@@ -24,7 +24,6 @@ from onezone_operator.models.observed import (
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.placement import DOMAINS_MIN, Attempt, Placement, limitable_keys
 from onezone_operator.reconcile.quorum import Diagnosis, majority
-from onezone_operator.reconcile.servers.fitness import build_hand_over
 from onezone_operator.reconcile.servers.moves import (
     choose_move,
     find_delay,
@@ -32,7 +31,7 @@ from onezone_operator.reconcile.servers.moves import (
     is_move_announced,
 )
 from onezone_operator.reconcile.servers.topology import Topology, count_domains
-from onezone_operator.reconcile.steps import ReplacePod, Step
+from onezone_operator.reconcile.steps import BEST_SERVER, HandOver, ReplacePod, Step
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
 
 SCHEDULER_WAIT = timedelta(seconds=30)
@@ -124,7 +123,7 @@ def plan_move(
     if not _is_steady(observed, topology):
         return None
     if diagnosis.leader is not None and diagnosis.leader.name == move.pod.name:
-        return build_hand_over(None, observed, diagnosis)
+        return HandOver(None, diagnosis.leader.name, None, BEST_SERVER)
     current = topology.recorded or Placement()
     # A limit could strand a server whose volume is unknown. The spec's own constraint cannot.
     keys = [*current.keys, move.key] if topology.nodes else current.keys

@@ -13,14 +13,12 @@ from onezone_operator.models.observed import ObservedPod, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis, majority
 from onezone_operator.reconcile.servers.fitness import (
-    build_hand_over,
     read_fitness,
     would_hand_back,
 )
-from onezone_operator.reconcile.servers.level import plan_lone_server
 from onezone_operator.reconcile.servers.lost_volumes import holds_deleted_volume
 from onezone_operator.reconcile.servers.maintenance_windows import find_opening
-from onezone_operator.reconcile.steps import FENCED, ReplacePod, Step, Wait
+from onezone_operator.reconcile.steps import BEST_SERVER, FENCED, HandOver, ReplacePod, Step, Wait
 
 BROKEN_AFTER = timedelta(seconds=30)
 """How long a pod that is neither ready nor answering may take to start."""
@@ -106,10 +104,7 @@ def plan_rollout(
         if approval is not None:
             return approval
         if len(voters) > 1 and not would_hand_back(observed, diagnosis):
-            return build_hand_over(None, observed, diagnosis)
-        stuck = plan_lone_server(zone, diagnosis)
-        if stuck is not None:
-            return stuck
+            return HandOver(None, leader, None, BEST_SERVER)
     elif chosen.ready and observed.route and chosen.address in observed.route.addresses:
         # A stopping server serves for two more seconds, so that kube-proxy can catch up. But
         # kube-proxy begins only once the route has changed.

@@ -1,52 +1,33 @@
-"""Checks the upgrade path from the running version of oned to the requested image.
+"""Decides whether the servers may get the requested image.
 
-An image's version is in its tag; an image without one (a branch, a digest) is not checked. The
-running version is what the servers report, or the StatefulSet's image if none answers. A blocked
-image is not written to the StatefulSet at all, so that a lost pod is not recreated with it.
+A *rolling upgrade* leads to the next minor version, and needs a zone at ``FLOOR`` that runs no data
+migration. Servers that are all stopped, as in hibernation, may get any later version.
+
+An image's version is in its tag. The running version is what the servers report, or that of their
+image if none answers. An image that is held back is not written to the StatefulSet at all, so that
+a lost pod is not recreated with it.
 """
 
 import re
 from dataclasses import dataclass
 
 from onezone_operator import naming
-from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
+from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.steps import Wait
 from onezone_operator.resources.rewrites import applied_image
 
 _VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
 
-LOG_FORMATS: dict[tuple[int, int], int] = {
-    (0, 1): 1,
-    (0, 2): 2,
-    (0, 3): 2,
-    (0, 4): 2,
-    (0, 5): 2,
-    (0, 6): 2,
-    (0, 7): 2,
-    (0, 8): 2,
-}
-"""The log and database format of each minor version.
+ZONE_LEVELS = frozendict({(0, 7): 8, (0, 8): 8})
+"""The highest zone level of the previous release and of this one, which the operator supports."""
 
-A downgrade is allowed only within one format, and an unlisted version is assumed to have its own.
-"""
+_PREVIOUS = min(ZONE_LEVELS)
 
-ZONE_LEVELS: dict[tuple[int, int], int] = {
-    (0, 2): 3,
-    (0, 3): 4,
-    (0, 4): 5,
-    (0, 5): 6,
-    (0, 6): 7,
-    (0, 7): 8,
-    (0, 8): 8,
-}
-"""The highest zone level that a minor version can open."""
+FLOOR = ZONE_LEVELS[_PREVIOUS]
+"""This release converts a zone of a lower level before it serves, with no way back."""
 
-LAST_MINORS: dict[int, int] = {}
-"""The last minor version of each major one, from which alone the next major version can be reached.
-
-A major version without an entry has no such path yet.
-"""
+_RELEASE_LEVEL = "set spec.updateStrategy.holdLevel to false"
 
 
 @dataclass(frozen=True, order=True, slots=True)
@@ -59,6 +40,11 @@ class Version:
 
     def __str__(self) -> str:
         return f"{self.major}.{self.minor}.{self.patch}"
+
+    @property
+    def release(self) -> tuple[int, int]:
+        """The major and the minor number."""
+        return self.major, self.minor
 
     @classmethod
     def parse(cls, text: str) -> Version | None:
@@ -73,128 +59,153 @@ class Version:
         return cls.parse(path.partition(":")[2])
 
 
-_AMBIGUOUS, _RELEASE_0_2 = Version(0, 1, 0), Version(0, 2, 0)
-"""Releases 0.1 and 0.2 both report 0.1.0, and the charts of both use it as the image's tag."""
+def plan_held_image(zone: OneZone, observed: ObservedZone) -> Wait | None:
+    """Return a ``Wait`` that says why the spec's image is not rolled out, or None if it may be.
 
-
-def judge_path(running: Version, wanted: Version) -> str | None:
-    """Return why ``wanted`` may not follow ``running``, or None if it may."""
-    before = (running.major, running.minor)
-    after = (wanted.major, wanted.minor)
-    if before == after:
-        return None
-    if after < before:
-        return _judge_downgrade(running, wanted)
-    if running.major == wanted.major:
-        if wanted.minor == running.minor + 1:
-            return None
-        between = f"{running.major}.{running.minor + 1}"
-        return f"{running} to {wanted} skips a minor version: go to {between} first"
-    last = LAST_MINORS.get(running.major)
-    if wanted.major != running.major + 1 or last is None:
-        return f"there is no path from {running} to {wanted}"
-    if running.minor != last or wanted.minor != 0:
-        return f"{wanted.major}.0 follows {running.major}.{last}: go from {running} by way of it"
-    return None
-
-
-def _judge_downgrade(running: Version, wanted: Version) -> str | None:
-    """Return why the downgrade is refused, or None if both versions have the same log format."""
-    known = LOG_FORMATS.get((running.major, running.minor))
-    if known is not None and known == LOG_FORMATS.get((wanted.major, wanted.minor)):
-        return None
-    return (
-        f"{wanted} is older than {running}, which runs, and may not read its log and database: "
-        "restore a backup into a new zone instead"
-    )
-
-
-def find_blocked(zone: OneZone, observed: ObservedZone) -> str | None:
-    """Return why the spec's image must not be rolled out, or None if it may be."""
-    live = observed.objects.get(("StatefulSet", zone.name))
-    wanted = Version.of_image(zone.spec.image or "")
-    if live is None or wanted is None or applied_image(live) == zone.spec.image:
-        return None
-    if Version.parse(zone.metadata.annotations.get(naming.ALLOW_VERSION_ANNOTATION, "")) == wanted:
-        return None
-    if _is_patch(observed, wanted):
-        return None
-    for running in _running(observed, live):
-        if wanted == _AMBIGUOUS and judge_path(running, _RELEASE_0_2) is None:
-            continue  # If it is 0.1 after all, the first pod refuses its data and the roll stops.
-        reason = judge_path(running, wanted)
-        if reason is not None:
-            return reason
-    return _judge_level(observed, wanted)
-
-
-def _judge_level(observed: ObservedZone, wanted: Version) -> str | None:
-    """Return a refusal if ``wanted`` is too old for the zone's level (data format), or else
-    None.
+    Its reason is UpgradeBlocked if a user has to act, and otherwise UpgradeWaiting.
     """
-    release = _RELEASE_0_2 if wanted == _AMBIGUOUS else wanted
-    known = ZONE_LEVELS.get((release.major, release.minor))
-    reached = max(
-        (report.level.zone for report in observed.reports.values() if report.level), default=0
-    )
-    if known is None or reached <= known:
+    if _current_image(zone, observed) in {"", zone.spec.image}:
         return None
-    return (
-        f"the zone has level {reached}, and {wanted} supports at most level {known}: "
-        "restore a backup from before the upgrade into a new zone instead"
-    )
+    wanted = Version.of_image(zone.spec.image or "")
+    allowed = Version.parse(zone.metadata.annotations.get(naming.ALLOW_VERSION_ANNOTATION, ""))
+    if wanted is not None and wanted == allowed:
+        return None
+    running = _running(zone, observed)
+    if wanted is not None and running:
+        if wanted.release < running[-1].release:
+            return _judge_downgrade(zone, observed, running[-1], wanted)
+        if wanted.release == running[0].release:
+            return None
+    if _is_stopped(observed):
+        if zone.spec.update_strategy.hold_level and _is_below_floor(zone, observed):
+            return _blocked(
+                f"it converts the zone to level {FLOOR}, with no way back. To agree,"
+                f" {_RELEASE_LEVEL}"
+            )
+        return None
+    return _judge_rollout(zone, observed, running[0] if running else None, wanted)
 
 
 def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
-    """Return the zone with the StatefulSet's current image, if the requested one is blocked."""
-    if find_blocked(zone, observed) is None:
+    """Return the zone with the servers' current image, if the requested one is held back."""
+    if plan_held_image(zone, observed) is None:
         return zone
-    image = applied_image(observed.objects["StatefulSet", zone.name])
+    image = _current_image(zone, observed)
     return zone.model_copy(update={"spec": zone.spec.model_copy(update={"image": image})})
 
 
-def _running(observed: ObservedZone, live: Manifest) -> list[Version]:
-    """Return the oldest and the newest version that the servers report.
+def find_outdated(observed: ObservedZone) -> str:
+    """Return what a user must do if the zone is older than the operator supports, or else "".
 
-    If none reports one, return only the version in the image tag of the StatefulSet ``live``, or
-    [].
+    Use it before a change that such servers would misread instead of refusing it.
     """
-    reported = [_release(report) for report in observed.reports.values()]
-    known = sorted(version for version in reported if version is not None)
-    if known:
-        return [known[0], known[-1]]
-    image_version = Version.of_image(applied_image(live))
-    return [] if image_version is None else [image_version]
+    if (reported := _reported(observed)) and reported[0].release < _PREVIOUS:
+        return f"{reported[0]} is too old, so upgrade the zone first"
+    if (held := _held_level(observed)) and held < FLOOR:
+        return f"level {held} is held, and {FLOOR} is needed, so {_RELEASE_LEVEL} first"
+    return ""
 
 
-def _release(report: ServerReport) -> Version | None:
-    """Return the version that a server runs, or None if its report has no valid one.
+def _judge_rollout(
+    zone: OneZone, observed: ObservedZone, oldest: Version | None, wanted: Version | None
+) -> Wait | None:
+    """Return what keeps the servers from being upgraded one by one, or None.
 
-    Releases 0.1 and 0.2 both report "0.1.0". They are told apart by ``report.level``, which only
-    0.2 has.
+    A version is None if it is unknown. An image without one counts as this release or a later one.
     """
-    version = Version.parse(report.version)
-    return _RELEASE_0_2 if version == _AMBIGUOUS and report.level is not None else version
-
-
-def _is_patch(observed: ObservedZone, wanted: Version) -> bool:
-    """Return True if servers report versions, all with the major and minor number of ``wanted``.
-
-    Release 0.2 reports 0.1.0, so it matches a tag of 0.1.x.
-    """
-    reported = [Version.parse(report.version) for report in observed.reports.values()]
-    return {(version.major, version.minor) for version in reported if version} == {
-        (wanted.major, wanted.minor)
-    }
-
-
-def plan_blocked_upgrade(zone: OneZone, observed: ObservedZone) -> Wait | None:
-    """Return a ``Wait`` that says why the spec's image is not rolled out, or None if it is."""
-    if (reason := find_blocked(zone, observed)) is None:
-        return None
-    return Wait(
-        "UpgradeBlocked",
-        f"The image is not rolled out: {reason} (override: annotation "
-        f"{naming.ALLOW_VERSION_ANNOTATION} with the version)",
-        is_trouble=True,
+    needs_floor = (wanted is None or wanted.release > _PREVIOUS) and (
+        oldest is None or oldest.release <= _PREVIOUS
     )
+    if oldest is not None:
+        is_too_old = needs_floor and oldest.release < _PREVIOUS
+        if is_too_old or (wanted and wanted.release != (oldest.major, oldest.minor + 1)):
+            patch = f"kubectl patch {naming.SINGULAR} {zone.name} -n {zone.namespace} --type merge"
+            return _blocked(
+                f"no rolling upgrade leads from {oldest} to it, so all servers must stop. Take a"
+                f""" backup, and run: {patch} -p '{{"spec":{{"hibernated":true}}}}'. Once the"""
+                " condition Hibernated is True, set that field to false: all servers then start"
+                " with the new image"
+            )
+    if not observed.reports:
+        return None  # Their image may not run at all.
+    level = _level(zone, observed)
+    if needs_floor and level is not None and level < FLOOR:
+        if _held_level(observed) and zone.spec.update_strategy.hold_level is not False:
+            return _blocked(f"it needs level {FLOOR}, but level {level} is held: {_RELEASE_LEVEL}")
+        return _waiting(
+            f"the zone has risen from level {level} to {FLOOR}, which needs all servers"
+        )
+    if oldest is None or wanted is None:
+        return None
+    if observed.data_migrations is None:
+        return _waiting("a leader confirms that no data migration is running")
+    if names := ", ".join(observed.data_migrations):
+        return _waiting(f"these data migrations are done: {names}. See 'onezone migrations'")
+    return None
+
+
+def _judge_downgrade(
+    zone: OneZone, observed: ObservedZone, newest: Version, wanted: Version
+) -> Wait | None:
+    """Return a refusal, unless ``wanted`` is known to open what ``newest`` has stored."""
+    level = _level(zone, observed) or 0
+    if newest.release not in ZONE_LEVELS or wanted.release not in ZONE_LEVELS:
+        cause = f"{wanted} may not read the log and database of {newest}"
+    elif level > (known := ZONE_LEVELS[wanted.release]):
+        cause = f"the zone has level {level}, and {wanted} supports at most level {known}"
+    else:
+        return None
+    return _blocked(
+        f"{cause}. Restore a backup from before the upgrade into a new zone instead (override:"
+        f" annotation {naming.ALLOW_VERSION_ANNOTATION} with the version)"
+    )
+
+
+def _blocked(cause: str) -> Wait:
+    return Wait("UpgradeBlocked", f"The image is not rolled out: {cause}", is_trouble=True)
+
+
+def _waiting(awaited: str) -> Wait:
+    return Wait("UpgradeWaiting", f"The image is rolled out once {awaited}")
+
+
+def _current_image(zone: OneZone, observed: ObservedZone) -> str:
+    """Return the image of the StatefulSet, or of the pods that have outlived it, or else ""."""
+    if (live := observed.objects.get(("StatefulSet", zone.name))) is not None:
+        return applied_image(live)
+    return next((pod.image for pod in observed.pods), "")
+
+
+def _reported(observed: ObservedZone) -> list[Version]:
+    """Return the versions that the servers report, oldest first."""
+    return sorted(filter(None, (Version.parse(it.version) for it in observed.reports.values())))
+
+
+def _running(zone: OneZone, observed: ObservedZone) -> list[Version]:
+    """Return the versions that the servers report, or else that of their image, oldest first."""
+    tagged = Version.of_image(_current_image(zone, observed))
+    return _reported(observed) or ([tagged] if tagged else [])
+
+
+def _is_stopped(observed: ObservedZone) -> bool:
+    """Return True if the zone has no pod, and its StatefulSet creates none."""
+    return not observed.pods and not (observed.statefulset and observed.statefulset.replicas)
+
+
+def _level(zone: OneZone, observed: ObservedZone) -> int | None:
+    """Return the zone's level as the servers report it, or else as the status remembers it."""
+    reported = (report.level.zone for report in observed.reports.values() if report.level)
+    return max(reported, default=zone.status.level.current if zone.status.level else None)
+
+
+def _held_level(observed: ObservedZone) -> int | None:
+    """Return the level that the leader of an open zone reports as held, or None."""
+    levels = (report.level for report in observed.reports.values() if not report.closed)
+    return next((level.zone for level in levels if level and level.is_held), None)
+
+
+def _is_below_floor(zone: OneZone, observed: ObservedZone) -> bool:
+    """Return True if the zone's level, or its servers' version, is below the floor."""
+    if any(version.release < _PREVIOUS for version in _running(zone, observed)):
+        return True
+    return (_level(zone, observed) or FLOOR) < FLOOR

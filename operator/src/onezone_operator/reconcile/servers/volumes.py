@@ -263,7 +263,7 @@ def _plan_template(
 ) -> Step | None:
     """Plan to recreate the StatefulSet if its PVC template differs from the spec, or return None.
 
-    Return a ``Wait`` instead while it still owns a PVC, as it could up to 0.6.
+    Return a ``Wait`` instead while it still owns a PVC, which would be deleted with it.
     """
     difference = _template_difference(zone, observed)
     if difference is None:
