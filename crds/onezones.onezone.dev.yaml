@@ -4240,9 +4240,9 @@ spec:
                 type: object
                 properties:
                   health:
-                    description: 'Healthy, Partial (some member does not follow), NoLeader, NoQuorum,
-                      SplitBrain, Uncertain (too little is known: nothing is changed), Unknown (no server
-                      answered), Hibernated or NotBootstrapped (no database yet).'
+                    description: 'Healthy, Partial (some member does not follow), Converting (old data),
+                      NoLeader, NoQuorum, SplitBrain, Uncertain (too little is known: nothing is changed),
+                      Unknown (no server answered), Hibernated or NotBootstrapped (no database yet).'
                     type: string
                   message:
                     description: Why, in a sentence.
@@ -4337,7 +4337,7 @@ spec:
                       maxLength: 1024
                       type: string
               level:
-                description: The zone's level; absent while the leader does not support levels.
+                description: The zone's level, as a leader has last reported it.
                 required:
                 - current
                 - latest
