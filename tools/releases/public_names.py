@@ -55,7 +55,6 @@ def present() -> Names:
         _sources,
         _monitoring,
         _kubernetes,
-        _targets,
     )
     return {(group, str(name)) for each in sources for group, names in each() for name in names}
 
@@ -179,10 +178,6 @@ def _keys(path: str, values: dict[str, Any]) -> Groups:
     for name, each in values.items():
         if isinstance(each, dict):
             yield from _keys(f"{path}.{name}", each)
-
-
-def _targets() -> Groups:
-    yield "make", make_verbs()
 
 
 def make_verbs() -> list[str]:
