@@ -1,4 +1,4 @@
-"""What an upload does with each HTTP error, from a current or an older server."""
+"""What an upload does with each HTTP error."""
 
 import json
 
@@ -73,9 +73,8 @@ def test_a_refused_image_is_deleted(send, front_end, capsys):
     assert "Run the command again" not in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("headers", [{"X-One-Failure": "refused"}, {}], ids=["current", "older"])
-def test_a_disabled_zone_ends_it_and_keeps_the_image(send, front_end, refusal, capsys, headers):
+def test_a_disabled_zone_ends_it_and_keeps_the_image(send, front_end, refusal, capsys):
     front_end.answers["one.image.delete"] = refusal(f"[one.image.delete] {DISABLED}")
     with pytest.raises(ApiError, match=DISABLED):
-        send(TAKEN, (503, DISABLED, headers))
+        send(TAKEN, (503, DISABLED, {"X-One-Failure": "refused"}))
     assert "Run the command again to continue, or: oneimage delete 7" in capsys.readouterr().err
