@@ -254,6 +254,10 @@ class Servers(Cluster):
     def _findings_of(self, name: str) -> list[Finding] | None:
         return self.findings.get(name, []) if name in self.running() else None
 
+    def _rival(self, member: RaftMember) -> choice.Rival:
+        findings = self.findings.get(member.name, [])
+        return choice.Rival(member.id, findings, is_ready=self._runs(member))
+
     def _hand_over_if_impaired(self) -> None:
         """Let the daemon's own rules decide."""
         leader, now = str(self.leader), self.now.timestamp()
@@ -262,7 +266,7 @@ class Servers(Cluster):
             choice.Situation(
                 now,
                 self._findings_of(leader) or (),
-                [choice.Rival(it, self._findings_of(name)) for it, name in others.items()],
+                [self._rival(it) for it in self.voters() if it.name != leader],
                 despite=self.kept.get(leader, ()),
                 transfers=self.automatic_transfers,
                 fitter_since=self._choice.fitter_since,
@@ -414,7 +418,7 @@ class Servers(Cluster):
         heirs = [m for m in heirs if m.name != self.leader or m.id == server_id]
         if not heirs:
             raise ZoneRefused(f"Server {server_id} is not a member of this zone")
-        heirs.sort(key=lambda it: choice.rank(choice.Rival(it.id, self._findings_of(it.name))))
+        heirs.sort(key=lambda it: choice.rank(self._rival(it)))
         self.kept = {name: it for name, it in self.kept.items() if name == heirs[0].name}
         if heirs[0].name != self.leader:
             self._lead(heirs[0].name)
