@@ -1,7 +1,6 @@
 """A zone below the floor serves nothing, until its leader has converted it through the log."""
 
 import asyncio
-from contextlib import asynccontextmanager
 
 import aiohttp
 import pytest
@@ -15,70 +14,23 @@ from oned.model.calls.data_migrations import PROGRESS, Progress
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.tables import attributes, levels
-from oned.model.tables.entry import Change, Statement
+from oned.model.tables.entry import Statement
 from oned.model.tables.levels import FLOOR
-from oned.node.levels import ABSENT_SECONDS, Levels
-from oned.raft.types import ServerId
+from oned.node.levels import ABSENT_SECONDS
 from oned.resources.hosts.ssh_keys import HOST_KEYS
-from oned.storage import tables
+from tests.oned.conversion.zones import (
+    SERVERS,
+    call,
+    changes_of_leader,
+    content,
+    old_zone,
+    store,
+    upgrade,
+)
 from tests.oned.node.zone_of_nodes import until
-from tests.oned.node.zone_with_api import Client, ZoneWithApi
+from tests.oned.node.zone_with_api import Client
 
-pytestmark = pytest.mark.usefixtures("virtual_time")
-
-SERVERS = ("server-0", "server-1", "server-2")
-
-
-@pytest.fixture(autouse=True)
-def earlier_release(monkeypatch):
-    """Make the servers that know only a level below the floor neither convert nor announce it."""
-    supports, reconcile = levels.supports, Levels.reconcile
-    monkeypatch.setattr(levels, "supports", lambda it: supports(it)[: 1 + (it >= FLOOR)])
-    monkeypatch.setattr(
-        Levels, "reconcile", lambda it: it._settings.latest_level < FLOOR or reconcile(it)
-    )
-
-
-@asynccontextmanager
-async def old_zone(directory, level=Level.ACCOUNTS):
-    zone = ZoneWithApi(directory, former=SERVERS, level=int(level))
-    try:
-        await zone.start(SERVERS[0], seed=True)
-        for number, name in enumerate(SERVERS[1:], 1):
-            await zone.start(name)
-            await zone.add(name, number)
-            await zone.until_voter(ServerId(number))
-        yield zone
-    finally:
-        for name in list(zone.nodes):
-            await zone.stop(name)
-
-
-async def upgrade(zone, *names):
-    for name in names:
-        await zone.stop(name)
-    for name in names:
-        zone.former.remove(name)
-        await zone.start(name)
-
-
-async def store(zone, *statements):
-    leader = await zone.leader()
-    await leader.propose(Change(statements), term=leader.core.term)
-
-
-async def changes_of_leader(zone):
-    return zone.apis[(await zone.leader()).settings.name].changes
-
-
-async def call(zone, method, *arguments):
-    async with aiohttp.ClientSession() as http:
-        client = Client(http, zone.url((await zone.leader()).settings.name))
-        return await client.call(method, *arguments)
-
-
-def content(node):
-    return {table: node.reader.rows(f"SELECT * FROM {table}") for table in tables.REPLICATED}
+pytestmark = pytest.mark.usefixtures("virtual_time", "earlier_release")
 
 
 def test_every_migration_has_a_place_in_the_order():
@@ -108,7 +60,9 @@ async def test_each_leader_goes_on_where_the_last_one_has_ended(tmp_path):
             "provider-tokens",
         ]
         assert "<NAME>default</NAME>" in (await call(zone, "one.vdcpool.info"))[1]
-        await until(lambda: all(content(it) == content(leader) for it in zone.nodes.values()))
+        await until(
+            lambda: all(content(it.reader) == content(leader.reader) for it in zone.nodes.values())
+        )
 
 
 async def test_a_majority_converts_a_held_zone_and_keeps_the_hold(tmp_path):
