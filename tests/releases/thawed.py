@@ -17,6 +17,12 @@ MEASURED = (
 """These follow the hosts' reports."""
 
 CHANGED = {
+    "0.1": [
+        # Secrets are stored encrypted, and are shown so unless the call asks to decrypt them.
+        r"^(?!.* True\] ).*: 'secret-of-[-\w]+' is now '[\w+/]+=*'",
+        # A token that is bound to a group has only that group's rights, and reads no credential.
+        r"^alice:4f82e5 (documentpool.info|user.info .*/(PASSWORD|TOKEN):)",
+    ],
     "0.3": [
         # A router's NIC with FLOATING_ONLY takes no lease, and no longer counts in the quotas.
         r"/LEASES_USED: '26' is now '25'",
