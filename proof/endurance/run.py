@@ -31,7 +31,7 @@ from proof.endurance.zone import FIRST, NAMES, InstalledZone
 from proof.linearizability import Outcome, told
 from proof.scope import Scope
 
-FORMER_RELEASE = "0.6"
+FORMER_RELEASE = history.LAST_RELEASE
 
 _SHARED_FAULTS = ("slow-election", "dead-resolver", "full-disk", "clock-step")
 """Each hits all servers once, before the restore. The first two restart them."""

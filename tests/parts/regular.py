@@ -136,6 +136,17 @@ SYSTEM = (
         workers_per_cpu=0,
     ),
     Part(
+        "old-data",
+        "samples of the [frozen data](frozen-data.md): in place, restored, and converted while "
+        "leaders die",
+        (
+            "tests/releases/test_frozen_zones.py::test_in_place[0.2]",
+            "tests/releases/test_frozen_zones.py::test_after_a_restore[0.6-sealed.bck]",
+            "tests/releases/test_frozen_conversion.py::*[0.3]",
+        ),
+        needs=("network tools",),
+    ),
+    Part(
         "processes",
         "tests marked `integration`: real servers and clients, and each VM operation on real "
         "hypervisors",

@@ -55,15 +55,13 @@ SERVERS = (
     Part(
         "faults",
         "short chaos and fuzz runs, hostile clients, failing disks, enrolment, certificate "
-        "rotation, upgrades; fixtures interrupted at every call",
+        "rotation; fixtures interrupted at every call",
         (
             *files("proof/tests", "chaos fuzz hostile tenants"),
             "tests/benchmarks/",
             *files("tests/oned/processes", "disk_trouble leader_killed_twenty_times"),
-            *files("tests/oned/processes", "certificates_rotate upgrade_of_a_running_zone"),
+            *files("tests/oned/processes", "certificates_rotate federation_of_old_data"),
             *files("tests/oned/processes", "backup_verified usage_survives"),
-            *files("tests/oned/processes", "upgrade_of_a_full_zone federation_of_old_data"),
-            "tests/oned/processes/test_upgrade_from_the_last_release.py",
             *files("tests/oned/processes", "protection_of_copies production_notice"),
             "tests/oned/processes/test_switch_to_https.py",
             "tests/oned/server/enrolment/test_machines_join.py",
@@ -74,8 +72,6 @@ SERVERS = (
             "tests/oned/processes/test_onedb_on_a_running_zone.py",
             "tests/oned/processes/test_commands_in_a_federation.py",
             "tests/oned/processes/test_wrong_clock.py",
-            "tests/oned/processes/test_zone_check.py::test_a_held_level_is_a_notice_until_it_is_released",
-            "tests/oned/processes/test_zone_check.py::test_a_zone_is_checked_during_its_upgrade_from_0_4",
         ),
         needs=("network tools", "MariaDB"),
         inputs=(*ZONE, "resources", "vms", "federation", "cli", "operator", "examples"),
@@ -130,7 +126,11 @@ SERVERS = (
         "releases",
         "the [frozen data](frozen-data.md) of every release, in place and restored; the rolling "
         "upgrade from the last release",
-        files("tests/releases", "frozen_zones"),
+        (
+            *files("tests/releases", "frozen_zones frozen_conversion"),
+            "tests/releases/test_frozen_hosts.py::test_open_orders_finish_on_a_real_host",
+            "tests/oned/processes/test_upgrade_from_the_last_release.py",
+        ),
         needs=("network tools", "host lab"),
         workers_per_cpu=1,
         inputs=(*ZONE, "resources", "vms", "agent", "federation", "cli"),
@@ -151,10 +151,10 @@ SERVERS = (
     ),
     Part(
         "services",
-        "MariaDB, S3, HAProxy, Prometheus, the commands in the docs, protecting an upgraded zone",
+        "MariaDB, S3, HAProxy, Prometheus, the commands in the docs, protecting a running zone",
         (
             "tests/oned/api/test_ldap_logins.py",
-            *files("tests/oned/processes", "protected_upgrade"),
+            *files("tests/oned/processes", "protection_of_a_running_zone"),
             "tests/oned/importing/test_import_from_mariadb.py",
             "tests/oned/processes/test_zone_with_mysql.py",
             "tests/oned/storage/test_mysql.py",

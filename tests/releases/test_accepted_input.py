@@ -1,6 +1,6 @@
-"""Input that a release accepted is still accepted, except for what the manual lists.
+"""Input that the last release accepted is still accepted, except for what the manual lists.
 
-Real servers of this tree and the releases get templates from ``generated_input``. Their hosts and
+Real servers of this tree and that release get templates from ``generated_input``. Their hosts and
 datastores are dummies, and the attributes that would make a server connect to anything are skipped.
 """
 
@@ -40,7 +40,8 @@ from tests.releases.generated_input import Case, cases, settings
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
-RELEASES = {release: commit for release, commit in history.RELEASES.items() if release != "0.1"}
+RELEASES = {history.LAST_RELEASE: history.RELEASES[history.LAST_RELEASE]}
+"""It has passed this test against the one before it."""
 MANUAL = history.ROOT / "docs" / "reference" / "input-and-output.md"
 
 _FILTERS = "SECURITY_GROUPS|FILTER_(IP|MAC)_SPOOFING|OVS_FILTERING"

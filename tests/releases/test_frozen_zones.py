@@ -5,6 +5,7 @@ import sqlite3
 from contextlib import closing
 
 import pytest
+from lxml import etree
 
 from oned.storage.tables import REPLICATED
 from tests.releases import thawed
@@ -16,9 +17,6 @@ from tools.releases.xml_elements import SESSION
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 FIRST = "server-0"
-RESTORED = (
-    r"/ZONE/SERVER_POOL/SERVER",  # It has one server.
-)
 SOURCES = [
     *((release, "plain.bck") for release in zones.releases("plain.bck")),
     *((release, "sealed.bck") for release in zones.releases("sealed.bck")),
@@ -29,6 +27,20 @@ SOURCES = [
 def rows(database):
     with closing(sqlite3.connect(database)) as connection:
         return {name: sorted(connection.execute(f"SELECT * FROM {name}")) for name in REPLICATED}
+
+
+def changed_by_a_restore(release):
+    """Yield the patterns of what a restore changes on purpose."""
+    yield r"/SERVER_POOL\b"  # The zone has one server.
+    # A backup under way is given up, with its image. Its job begins it again.
+    recorded = zones.recorded(release)
+    if (ids := recorded["ids"]).get("backups"):
+        vms = f"({ids['backup']}|{ids['saved']})"
+        yield rf"(vm.info \[|/VM\[|/HISTORY\[){vms}\b"
+        yield rf"(datastore.info \[|/DATASTORE\[){ids['backups']}\b.*/IMAGES"
+        pool = next(xml for _, method, _, xml in recorded["answers"] if method == "imagepool.info")
+        for image in etree.fromstring(pool).xpath("IMAGE[TYPE=6 and STATE=4]/ID/text()"):
+            yield rf"(image.info \[|/IMAGE\[){image}\b"
 
 
 def check(zone, release, *excused):
@@ -68,7 +80,7 @@ def test_after_a_restore(release, source, tmp_path):
     }[source]
     zone.run("onedb", "restore", *words, "--first-server", "-c", zone.conf(FIRST))
     with zone.running(FIRST):
-        check(zone, release, *RESTORED)
+        check(zone, release, *changed_by_a_restore(release))
 
 
 @each_release("federation.tar.xz")

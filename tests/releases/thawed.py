@@ -50,16 +50,20 @@ def unpack(release, name, tmp_path):
     return zones.unpack(zones.FROZEN / release / f"{name}.tar.xz", tmp_path / name)
 
 
+def unpack_zone(release, tmp_path):
+    directory = unpack(release, "zone", tmp_path)
+    if not (key := directory / "one_key").exists():  # The upgrade from 0.1 adds it.
+        key.touch(0o600)
+        key.write_text("k" * 64)
+    return directory
+
+
 def zone_of(release, tmp_path):
     """Return a release's three servers, stopped, with a stand-in for their real host."""
     variables = clock(release, tmp_path)
     if release in zones.releases("host.tar.xz"):
         variables["FROZEN_STAND_IN"] = str(unpack(release, "host", tmp_path))
-    directory = unpack(release, "zone", tmp_path)
-    if not (key := directory / "one_key").exists():  # The upgrade from 0.1 adds it.
-        key.touch(0o600)
-        key.write_text("k" * 64)
-    return zones.Zone(directory, variables=variables)
+    return zones.Zone(unpack_zone(release, tmp_path), variables=variables)
 
 
 def eventually(problems):

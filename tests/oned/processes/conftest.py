@@ -1,6 +1,5 @@
 """Lets the tests of this folder import the zone beside them, and run again with another backend."""
 
-import functools
 import os
 
 import pytest
@@ -21,16 +20,11 @@ def backend():
 
 
 @pytest.fixture(scope="module")
-def source_of(tmp_path_factory):
-    """A former release's source, from this repository's history."""
-
-    @functools.cache
-    def extract(commit: str) -> str:
-        directory = tmp_path_factory.mktemp("former")
-        try:
-            history.extract(commit, directory, "oned/src")
-        except history.UnknownCommit as error:
-            pytest.skip(str(error))
-        return str(directory / "oned" / "src")
-
-    return extract
+def last_release(tmp_path_factory):
+    """The folder ``oned`` of the last release, from this repository's history."""
+    directory = tmp_path_factory.mktemp("former")
+    try:
+        history.extract(history.LAST_RELEASE, directory, "oned/src", "oned/pyproject.toml")
+    except history.UnknownCommit as error:
+        pytest.skip(str(error))
+    return directory / "oned"

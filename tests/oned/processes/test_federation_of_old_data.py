@@ -1,4 +1,4 @@
-"""Zones federate with data from release 0.3, from OpenNebula, and from their own backups."""
+"""Zones federate with data from OpenNebula, and from their own backups."""
 
 import sqlite3
 import subprocess
@@ -11,9 +11,7 @@ import pytest
 from lab.opennebula import Database
 from lab.opennebula.federation import add_zone, oned_conf, slave_of
 from oned.cli.server import local_zone
-from tests.oned.processes import full_zone as upgrade
 from tests.oned.processes.federated import Zone, until
-from tests.oned.processes.mixed_zone import PRESENT
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
@@ -92,53 +90,6 @@ def runs_of_vms(zone):
     """What a restart of a VM would change."""
     path = "VM/*[self::STATE or self::LCM_STATE or self::DEPLOY_ID or self::HISTORY_RECORDS]"
     return zone.texts(f"{path}/descendant-or-self::*", *ALL_VMS)
-
-
-def test_a_master_of_0_3_is_upgraded_and_invites_a_registered_zone(tmp_path, source_of, started):
-    former, old = source_of(upgrade.RELEASE_0_3), upgrade.Zone(tmp_path / "old")
-    master = Zone(old.directory)
-
-    def refusal():
-        return master.run("onezone", "federation", "invite", "east", code=255)
-
-    try:
-        old.start_missing(former)
-        old.down()
-        files = [old.directory / each["name"] / "oned.conf" for each in old.listed()]
-        for file in files:
-            file.write_text(file.read_text().replace('MODE="STANDALONE"', 'MODE="MASTER"'))
-        settings = [file.read_text() for file in files]
-        assert all('MODE="MASTER"' in text for text in settings)
-        old.start_missing(former)
-        for name in ("far", "east"):
-            east = old.one("zone.allocate", f"NAME={name} ENDPOINT=http://127.0.0.1:9/RPC2")
-        run_vms(master, 2, owner=old.one("user.allocate", "ann", "secret", "core", []))
-        runs = runs_of_vms(master)
-
-        first, *others = old.order(2)
-        old.replace(first, PRESENT)
-        old.promote(first)
-        assert f"former release, or are not connected: {', '.join(sorted(others))}" in refusal()
-        old.one("zone.holdlevel", 0, True)
-        for name in others:
-            old.replace(name, PRESENT)
-        assert "the zone's level is held" in refusal()
-        old.one("zone.holdlevel", 0, False)
-        old.wait_until_migrated()
-        assert master.role() == "standalone"
-
-        processes, slave = [each["pid"] for each in old.listed()], started("east")
-        assert f"Zone {east} is a slave" in slave.join(master)
-        assert sorted(slave.texts("ZONE/NAME", "zonepool.info")) == ["OpenNebula", "east", "far"]
-        assert master.role() == "master"
-        slave.call("user.allocate", "bob", "secret", "")
-        assert slave.users() == master.users() == ["ann", "bob", "oneadmin", "serveradmin"]
-        assert runs_of_vms(master) == runs
-        assert [each["pid"] for each in old.listed()] == processes
-        assert [file.read_text() for file in files] == settings
-        old.check(PRESENT)
-    finally:
-        old.down()
 
 
 def test_both_zones_are_restored_from_their_backups(tmp_path, started):

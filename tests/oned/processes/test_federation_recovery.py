@@ -6,9 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from lab.history import RELEASES
 from oned.base.errors import OnedError
-from oned.model.federation.membership import FEDERATION_LEVEL
 from onezone_operator.zone.codec import parse_report
 from tests.oned.processes.backups import managed
 from tests.oned.processes.federated import Zone, until
@@ -35,17 +33,16 @@ class Place(Zone):
     def federation(self):
         return self.report().get("federation") or {}
 
-    def onedb(self, *words, code=0, source=PRESENT):
+    def onedb(self, *words, code=0):
         inside = managed(self)
         server = inside.servers["server-0"]
         variables = server.environment(
             auth_file=inside.auth_file, zone_endpoint=server.endpoint, bootstrap=""
         )
-        environment = variables | {"PYTHONPATH": source}
-        return run("onedb", *words, "-c", server.config.path, environment=environment, code=code)
+        return run("onedb", *words, "-c", server.config.path, environment=variables, code=code)
 
-    def back_up(self, path, source=PRESENT):
-        self.onedb("backup", path, source=source)
+    def back_up(self, path):
+        self.onedb("backup", path)
         return path
 
     def restore(self, path, *options):
@@ -107,25 +104,14 @@ def add_users(zones, occasion):
     return ids
 
 
-def federate(zones, source):
+def federate(zones):
     master, *slaves = zones
     for zone in zones:
-        zone.start(source)
+        zone.start(PRESENT)
     for slave in slaves:
         name, auth = slave.directory.name, master.directory / "one_auth"
-        token = master.run("onezone", "federation", "invite", name, PYTHONPATH=source).strip()
-        slave.run("onezone", "federation", "join", token, "--master-auth", auth, PYTHONPATH=source)
-
-
-def upgrade(zones):
-    """The master goes second, so each release is the master of the other for a while."""
-    for zone in (zones[1], zones[0], zones[2]):
-        assert [it.federation()["level"] for it in zones] == [1, 1, 1]
-        zone.down()
-        zone.up()
-        until(lambda zone=zone: zone.report()["level"]["zone"] == zone.report()["level"]["known"])
-        add_users(zones, f"upgraded-{zone.directory.name}")
-    until(lambda: [it.federation()["level"] for it in zones] == [FEDERATION_LEVEL] * 3, SECONDS)
+        token = master.run("onezone", "federation", "invite", name).strip()
+        slave.run("onezone", "federation", "join", token, "--master-auth", auth)
 
 
 def restore_without_loss(zones, backup, occasion):
@@ -142,16 +128,13 @@ def restore_without_loss(zones, backup, occasion):
     assert min(add_users(zones, f"after-{occasion}")) > last
 
 
-def test_zones_of_0_4_are_upgraded_restored_and_replaced_by_a_standby(tmp_path, place, source_of):
-    former = source_of(RELEASES["0.4"])
+def test_a_master_is_restored_and_replaced_by_a_standby(tmp_path, place):
     master, *_ = zones = [place(name) for name in ("west", "east", "north")]
-    federate(zones, former)
+    federate(zones)
     add_users(zones, "first")
-    old = master.back_up(tmp_path / "old.bck", former)
-    upgrade(zones)
+    old = master.back_up(tmp_path / "old.bck")
     restore_without_loss(zones, master.back_up(tmp_path / "new.bck"), "new")
     restore_without_loss(zones, old, "old")
-    assert [it.federation()["level"] for it in zones] == [FEDERATION_LEVEL] * 3
     lose_the_masters_site(tmp_path, place, zones)
 
 
@@ -197,7 +180,7 @@ def test_accounts_are_rolled_back_only_on_request(tmp_path, place):
     master, slave = zones = [place(name) for name in ("west", "east")]
     slave.up()
     alone = slave.back_up(tmp_path / "alone.bck")
-    federate(zones, PRESENT)
+    federate(zones)
     add_users(zones, "kept")
     backups, before = [it.back_up(it.directory / "bck") for it in zones], master.accounts()
     add_users(zones, "unwanted")

@@ -1,4 +1,4 @@
-"""A local zone of 0.6 is upgraded, gets one notice, and loses it by the step that it names."""
+"""A local zone gets one notice, and loses it by the step that it names."""
 
 import json
 import os
@@ -10,15 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from lab import history
-from tests.oned.processes.mixed_zone import PRESENT, MixedZone
+from tests.oned.processes.mixed_zone import MixedZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 
 OF_A_BUSY_MACHINE = {"cpu", "disk_speed", "disk_space", "disks_slow", "flapping"}
 
 
-def test_the_notice_of_an_upgraded_zone_ends_with_its_step(tmp_path, source_of):
+def test_the_notice_ends_with_its_step(tmp_path):
     zone = MixedZone(tmp_path / "zone")
 
     def run(line):
@@ -53,16 +52,11 @@ def test_the_notice_of_an_upgraded_zone_ends_with_its_step(tmp_path, source_of):
         return set(re.findall(r'^oned_problem\{.*name="(\w+)".*\} 1', text, re.MULTILINE))
 
     try:
-        zone.start_missing(source_of(history.RELEASES["0.6"]))
-        assert "onedb seal" in wait_for_notice("credentials", "seals")
-        *followers, leader = zone.order(2)
-        zone.replace(followers[0], PRESENT)
+        zone.up()
         remedy = wait_for_notice("credentials", "seals", "retention")
         expected = {"not_production", "unsealed", "plain_credentials", "no_retention"}
-        zone.until(lambda: series(followers[0]) >= expected, "the former series are kept")
+        zone.until(lambda: series("server-1") >= expected, "each lack has a series")
 
-        for name in (followers[1], leader):
-            zone.replace(name, PRESENT)
         (step,) = re.fullmatch(r"Run '(.*)'\.", remedy).groups()
         for _ in range(2):
             done = run(step)

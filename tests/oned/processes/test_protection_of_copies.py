@@ -7,7 +7,6 @@ from contextlib import ExitStack
 import pyone
 import pytest
 
-from lab import history
 from lab.opennebula import Database
 from tests.oned.processes.machines import until
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone
@@ -27,10 +26,10 @@ def stack():
 
 @pytest.fixture
 def start(tmp_path, stack):
-    def start_zone(name, source=PRESENT):
+    def start_zone(name):
         site = Site(tmp_path / name, "")
         stack.callback(site.down)
-        MixedZone(site.directory, 1).start_missing(source)
+        MixedZone(site.directory, 1).start_missing(PRESENT)
         return site
 
     return start_zone
@@ -67,20 +66,13 @@ def assert_protected(site):
         ann("close")()
 
 
-def test_a_federation_is_protected_once_its_last_zone_is_upgraded(start, source_of):
-    former = source_of(history.RELEASES["0.5"])
-    master, slave, late = start("west", former), start("east"), start("north")
+def test_a_federation_is_protected_from_any_zone(start):
+    master, slave, late = start("west"), start("east"), start("north")
     assert "Older backups" in protect(late)
     assert "protects its credentials, which the new zone cannot" in join(master, late, code=255)
     late.one.federation.leave()
     join(slave, master)
     add_ann(slave)
-    assert "needs federation level 3. Upgrade zone 0" in protect(slave, code=255)
-    assert "the federation cannot do yet. Upgrade zone 0" in join(late, master, code=255)
-
-    master.down()
-    master.up()
-    until(lambda: slave.report()["federation"]["level"] == 3, "the federation's level rises")
     assert "other zones follow" in protect(slave)
     assert slave.report()["credentials"] == "protected"
     join(late, master)

@@ -9,7 +9,6 @@ import pytest
 
 from benchmarks.measure import Generator
 from benchmarks.systems.on_machines import OnedOnMachines, running
-from lab import history
 from lab.processes import wait_until
 from lab.zonelab.machines import FLOATING, Network
 from lab.zonelab.trouble import Trouble
@@ -28,14 +27,13 @@ QUIET_SECONDS = HOOK_SECONDS + 4
 
 
 class Zone(OnedOnMachines):
-    """``scripts`` has each server's raft/vip.sh, and ``environments`` its extra variables."""
+    """``scripts`` has each server's raft/vip.sh."""
 
-    def __init__(self, *scripts, size=3, settings="", environments=({}, {}, {}), **options):
+    def __init__(self, *scripts, size=3, settings="", **options):
         super().__init__(clients=1, **options)
         self.scripts = scripts
         self.size = size
         self.settings = settings
-        self.environments = environments
 
     def up(self, servers):
         super().up(min(servers, self.size))
@@ -44,9 +42,6 @@ class Zone(OnedOnMachines):
         if self.scripts:
             self.install(directory.name, self.scripts[int(directory.name[-1])])
         return super().configuration(directory).replace('"vip"', '"raft/vip.sh"') + self.settings
-
-    def variables(self, directory):
-        return super().variables(directory) | self.environments[int(directory.name[-1])]
 
     def install(self, name, text):
         path = self.directory / name / "var/remotes/hooks/raft/vip.sh"
@@ -174,16 +169,3 @@ def test_the_address_stays_while_all_disks_are_slow_or_stuck():
         finally:
             zone.suffer(Trouble())
             writer.outcome()
-
-
-@pytest.mark.skipif(not history.is_available(), reason="needs the history")
-@pytest.mark.parametrize("old_servers", [1, 2])
-def test_servers_that_expect_beacons_see_no_fault(tmp_path, old_servers):
-    history.extract(history.RELEASES["0.5"], tmp_path, "oned/src")
-    old = {"PYTHONPATH": str(tmp_path / "oned/src")}
-    zone = Zone(environments=[old] * old_servers + [{}] * (3 - old_servers))
-    with running(zone):
-        assert len({zone.status(name)["version"] for name in zone.listed()}) == 2
-        zone.assert_holders_stay([zone.leader()])
-        zone.switch_over(2)
-        zone.assert_holders_stay(["server-2"])

@@ -11,7 +11,6 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from lab import history
 from oned.cli.client import Client, ClientError
 from oned.model.calls.failures import FailureKind
 from oned.net import pki
@@ -89,17 +88,14 @@ class Zone(MixedZone):
         ).stdout
 
 
-def test_the_last_release_is_upgraded_and_switched_to_https_and_back(tmp_path, source_of):
+def test_a_zone_is_switched_to_https_and_back(tmp_path):
     zone = Zone(tmp_path / "zone")
-    zone.start_missing(source_of(history.RELEASES["0.4"]))
+    zone.up()
     writer = threading.Thread(target=zone.write, daemon=True)
     try:
         authority = pki.load_authority(zone.directory / "authority")
         pki.issue_api(authority, hosts=["127.0.0.1"], directory=zone.tls)
         writer.start()
-        zone.roll()
-        zone.wait_until_migrated()
-
         zone.roll("yes")
         assert zone.schemes() == {"http"}
         with zone.turn:

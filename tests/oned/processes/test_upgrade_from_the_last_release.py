@@ -1,113 +1,117 @@
-"""Releases 0.4 and 0.5 beside this one: in one zone, in a federation, and with a standby."""
+"""The last release beside this one: in one zone, in a federation, and with a standby."""
 
-import shutil
-import time
-from contextlib import ExitStack
+import itertools
+import threading
+from contextlib import ExitStack, contextmanager
 
 import pytest
 
 from lab import history
-from oned.model.tables.levels import LATEST
+from oned.model.tables.levels import FLOOR, LATEST
 from tests.oned.processes import federated
-from tests.oned.processes import full_zone as full
-from tests.oned.processes.mixed_zone import PRESENT, MixedZone, written_to
+from tests.oned.processes.mixed_zone import PRESENT, MixedZone
 from tests.oned.processes.sites import Sites
+from tests.releases import thawed
+from tools.releases.frozen import zones
+from tools.releases.frozen.answers import Client
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
-LEVELS = {"0.4": 5, "0.5": 6, "0.6": 7}
-ONLY_0_4 = pytest.mark.parametrize("release", ["0.4"])
-"""For the tests of something that 0.4 lacks."""
-TRANSFER_SECONDS = 10
-"""An impaired leader hands over within this time, if it has a successor."""
-
-
-@pytest.fixture(params=LEVELS)
-def release(request):
-    return request.param
+DOCUMENT_TYPE = 8
 
 
 @pytest.fixture
-def former(source_of, release):
-    return source_of(history.RELEASES[release])
+def former(last_release):
+    return str(last_release / "src")
 
 
-def test_upgrade_with_a_rollback_and_restores(tmp_path, former, release):
-    zone, backup, archive = full.Zone(tmp_path / "zone"), tmp_path / "old.bck", tmp_path / "archive"
-    archive.mkdir()
-    zone.start_missing(former)
-    with written_to(zone):
-        first, second, third = zone.order(0)
-        with (zone.directory / third / "oned.conf").open("a") as file:
-            file.write(f'\nARCHIVE = [ LOCATION = "{archive}", INTERVAL = 1 ]\n')
-        zone.replace(third, former)
-        zone.promote(third)
-        full.fill(zone)
-        vm, objects = zone.start(), zone.names()
-        zone.type(former, f"onedb backup {backup} -s {zone.database(third)}")
-        full.archive_until_now(zone, third)
-        shutil.copytree(archive, tmp_path / "former-archive")
+class Writer:
+    """Creates documents, and repeats no call. It leaves a server before that is stopped."""
 
-        zone.one("zone.holdlevel", 0, True)
-        zone.replace(first, PRESENT)
-        for leader in (first, third):
-            full.hand_over_busy(zone, leader)
-            vm = full.everyday_work(zone, vm, leader)
-        for name in (second, third):
-            zone.replace(name, PRESENT)
-        assert zone.one("zone.level") == LEVELS[release]
-        zone.replace(first, former)
-        zone.one("zone.holdlevel", 0, False)
-        zone.check(former)
-        assert zone.one("zone.level") == LEVELS[release]
-        zone.replace(first, PRESENT)
-        zone.wait_until_migrated()
-        full.everyday_work(zone, vm, "upgraded")
-        zone.check(PRESENT)
-    full.assert_equal_tables(zone)
+    def __init__(self, zone, server):
+        self._zone, self._server, self._turn = zone, server, threading.Lock()
+        self.written, self.failures = [], []
 
-    for source, *options in ((backup,), (tmp_path / "former-archive", "--latest")):
-        restored = full.Zone(tmp_path / f"from-{source.name}", servers=1)
-        full.check_restored(restored, zone, source, objects, *options)
+    def turn_to(self, server):
+        with self._turn:
+            self._server = server
+
+    def wait_for_writes(self):
+        count = len(self.written) + 3
+        federated.until(lambda: len(self.written) >= count or self.failures)
+        assert self.failures == []
+
+    def _write(self, stopping):
+        for number in itertools.takewhile(lambda _: not stopping.wait(0.02), itertools.count()):
+            try:
+                with self._turn, self._zone.client(Client, self._server) as client:
+                    oid = client.call("document.allocate", f"NAME=n{number}", DOCUMENT_TYPE)
+                self.written.append(oid)
+            except Exception as error:  # noqa: BLE001 - the test shows each
+                self.failures.append(error)
+
+    @contextmanager
+    def running(self):
+        stopping = threading.Event()
+        thread = threading.Thread(target=self._write, args=(stopping,))
+        thread.start()
+        try:
+            yield
+        finally:
+            stopping.set()
+            thread.join()
 
 
-def test_an_impaired_leader_hands_over_only_to_a_server_that_reports_fitness(
-    tmp_path, former, release
-):
-    zone = MixedZone(tmp_path / "zone")
-    zone.start_missing(former)
-    with written_to(zone):
-        first, second, third = zone.order(2)
-        for name in (second, third):
-            script = zone.directory / name / "var/remotes/hooks/register.sh"
-            script.parent.mkdir(parents=True)
-            script.write_text("#!/bin/sh\n")
-            script.chmod(0o755)
+def test_no_call_fails_in_a_rolling_upgrade_with_open_orders(tmp_path, last_release):
+    """One server goes back to the last release on the way, and leaders of both take turns."""
+    release = history.LAST_RELEASE
+    zone = thawed.zone_of(release, tmp_path)
 
-        def fitness():
-            return (zone.status(zone.named(first)) or {}).get("fitness") or {"servers": []}
+    def is_whole():
+        members = zone.status(zone.leader()).get("members", ())
+        heard = [it for it in members if it["voter"] and (it["last_contact_seconds"] or 0) < 1]
+        return len(heard) == 3 and all(zone.status(it).get("initialised") for it in zone.servers)
 
-        def states():
-            return {it["name"]: it["state"] for it in fitness()["servers"]}
+    def replace(name, code):
+        writer.turn_to(next(other for other in zone.servers if other != name))
+        zone.stop(name)
+        writer.wait_for_writes()
+        zone.start(name, code=code)
+        federated.until(is_whole)
+        writer.wait_for_writes()
 
-        zone.replace(first, PRESENT)
-        zone.promote(first)
-        zone.call("one.hook.allocate", "NAME=h TYPE=api CALL=one.vdc.allocate COMMAND=register.sh")
-        if release != "0.4":
-            zone.until(lambda: zone.leader()["name"] != first, "it hands over")
-            expected = {first: "impaired", second: "fit", third: "fit"}
-            zone.until(lambda: states() == expected, "it knows the fitness of the others")
-            assert fitness()["transfers_made"] == 1
-            return
-        expected = {first: "impaired", second: "unknown", third: "unknown"}
-        zone.until(lambda: states() == expected and fitness()["leader_stays"], "it stays")
-        time.sleep(TRANSFER_SECONDS)
-        assert (fitness()["transfers_made"], zone.leader()["name"]) == (0, first)
+    def promote(name):
+        with zone.client(Client) as client:
+            client.call("zone.transferleader", 0, zone.status(name)["server_id"])
+        writer.wait_for_writes()
 
-        zone.replace(second, PRESENT)
-        zone.until(lambda: zone.leader()["name"] != first, "it hands over")
-        assert (fitness()["transfers_made"], zone.leader()["name"]) == (1, second)
-        assert states()[third] == "unknown"
+    with zone.running(code=last_release):
+        federated.until(is_whole)
+        leader = zone.leader()
+        first, second = (name for name in zone.servers if name != leader)
+        with zone.client(Client) as client:
+            federated.until(client.is_serving)
+            client.call("zone.holdlevel", 0, True)
+        writer = Writer(zone, leader)
+        with writer.running():
+            replace(first, zones.PRESENT)
+            promote(first)
+            assert len({zone.status(name)["version"] for name in zone.servers}) == 2
+            replace(first, last_release)
+            for name in (first, second):
+                replace(name, zones.PRESENT)
+            promote(leader)
+            replace(leader, zones.PRESENT)
+        assert writer.failures == []
+        with zone.client(Client) as client:
+            client.call("zone.holdlevel", 0, False)
+            thawed.wait_until_converted(client)
+            listed = client.call("documentpool.info", -2, -1, -1, DOCUMENT_TYPE)
+            assert listed.count("<DOCUMENT>") == len(writer.written)
+            assert thawed.unfinished(client, release)
+            zone.hold.unlink()
+            thawed.eventually(lambda: thawed.unfinished(client, release))
+        thawed.assert_sound(zone)
 
 
 def restart(zone, source):
@@ -116,7 +120,7 @@ def restart(zone, source):
 
 
 @pytest.mark.parametrize("upgraded", ["master", "slave"])
-def test_zones_of_both_releases_federate(tmp_path, former, release, upgraded):
+def test_zones_of_both_releases_federate(tmp_path, former, upgraded):
     zones = {role: federated.Zone(tmp_path / role, 1) for role in ("master", "slave")}
     master, slave = zones.values()
 
@@ -135,7 +139,7 @@ def test_zones_of_both_releases_federate(tmp_path, former, release, upgraded):
         slave.run("onezone", "federation", "join", token, "--master-auth", auth)
         share_users("mixed")
         levels = {role: zone.call("zone.level") for role, zone in zones.items()}
-        assert levels == dict.fromkeys(zones, LEVELS[release]) | {upgraded: LATEST}
+        assert levels == dict.fromkeys(zones, FLOOR) | {upgraded: LATEST}
 
         (other,) = (zone for role, zone in zones.items() if role != upgraded)
         restart(other, PRESENT)
@@ -143,44 +147,8 @@ def test_zones_of_both_releases_federate(tmp_path, former, release, upgraded):
         share_users("upgraded")
 
 
-@ONLY_0_4
-def test_a_zone_that_left_under_a_former_release_comes_back(tmp_path, former):
-    master, slave = (federated.Zone(tmp_path / role, 1) for role in ("master", "slave"))
-
-    def join(*options, code=0):
-        token = master.run("onezone", "federation", "invite", "east").strip()
-        auth = ("--master-auth", master.directory / "one_auth")
-        return slave.run("onezone", "federation", "join", token, *auth, *options, code=code)
-
-    def upgrade(zone):
-        restart(zone, PRESENT)
-        federated.until(lambda: zone.call("zone.level") == LATEST)
-
-    with ExitStack() as stack:
-        for zone in (master, slave):
-            MixedZone(zone.directory, 1).start_missing(former)
-            stack.callback(zone.down)
-        join()
-        slave.call("federation.leave")
-        federated.until(lambda: master.texts("ZONE/ID", "federation.status") == ["0"])
-        bob = slave.call("user.allocate", "bob", "secret", "")
-        assert master.call("user.allocate", "eve", "secret", "") == bob
-        vm = slave.call("vm.allocate", "NAME=kept CPU=1 MEMORY=64", True)
-        slave.call("vm.chown", vm, bob, 1)
-
-        upgrade(slave)
-        assert "Upgrade the master" in join("--keep-accounts", code=255)
-        upgrade(master)
-        assert "user 2 (bob): the master has user 2 (eve)" in join(code=255)
-        assert "Zone 100 is a slave" in join("--keep-accounts")
-        assert slave.users() == master.users() == ["bob", "eve", "oneadmin", "serveradmin"]
-        assert slave.texts("UID", "vm.info", vm) == master.texts(
-            "USER[NAME='bob']/ID", "userpool.info"
-        )
-
-
 def test_a_standby_of_this_release_follows_its_primary_through_the_upgrade(
-    tmp_path, former, release, monkeypatch
+    tmp_path, former, monkeypatch
 ):
     def follows(name):
         primary.one.document.allocate(f"NAME={name}", 7)
@@ -193,27 +161,7 @@ def test_a_standby_of_this_release_follows_its_primary_through_the_upgrade(
             primary = sites.primary()
         standby = sites.standby()
         follows("before")
-        assert standby.report()["level"]["zone"] == LEVELS[release]
+        assert standby.report()["level"]["zone"] == FLOOR
         restart(primary, PRESENT)
         federated.until(lambda: standby.report()["level"]["zone"] == LATEST)
         follows("after")
-
-
-@ONLY_0_4
-def test_a_standby_that_stopped_at_a_federation_continues_once_upgraded(
-    tmp_path, former, monkeypatch
-):
-    with ExitStack() as stack:
-        sites = Sites(tmp_path, stack)
-        with monkeypatch.context() as patch:
-            patch.setenv("PYTHONPATH", former)
-            primary, standby = sites.primary(), sites.standby()
-        primary.run("onezone", "federation", "invite", "east")
-        primary.one.document.allocate("NAME=federated", 7)
-        federated.until(lambda: "has entered a federation" in standby.report()["standby"]["error"])
-        restart(standby, PRESENT)
-        federated.until(standby.documents)
-        federated.until(lambda: "is not the standby's" in standby.report()["standby"]["warning"])
-        primary.one.document.allocate("NAME=later", 7)
-        federated.until(lambda: len(standby.documents()) == 2)
-        assert standby.report()["standby"]["error"] == ""

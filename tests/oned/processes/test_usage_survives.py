@@ -1,4 +1,4 @@
-"""Samples and accounting on real servers, through a rolling upgrade and a failover."""
+"""Samples and accounting on real servers, through a restart and a failover."""
 
 import json
 import re
@@ -13,15 +13,13 @@ from tests.oned.processes.simulated_cloud import Shell
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 
-RELEASE_0_2 = "e20b589"
-
 
 @pytest.fixture
-def zone(tmp_path, source_of):
-    """A zone of 0.2 with one VM. Servers that are restarted take a sample every second."""
+def zone(tmp_path):
+    """A zone with one VM. Servers that are restarted take a sample every second."""
     zone = MixedZone(tmp_path / "zone")
     try:
-        zone.start_missing(source_of(RELEASE_0_2))
+        zone.start_missing(PRESENT)
         zone.call("one.host.allocate", "node", "dummy", "dummy", -1)
         zone.call("one.vm.allocate", "NAME=billed CPU=1 MEMORY=64 CPU_COST=3600", False)
         for path in zone.directory.rglob("oned.conf"):
@@ -43,16 +41,11 @@ def wait_for_samples(zone, name) -> set[int]:
     return sampled(zone, name)
 
 
-def test_usage_survives_an_upgrade_and_a_failover(zone, capsys, monkeypatch, tmp_path):
+def test_usage_survives_a_restart_and_a_failover(zone, capsys, monkeypatch, tmp_path):
     first, *others = zone.order(2)
     zone.replace(first, PRESENT)
     zone.promote(first)
     early = wait_for_samples(zone, first)
-    logs = "".join(path.read_text() for path in zone.directory.rglob("*.log"))
-    assert "serving" in logs
-    assert "unknown kind" not in logs
-    with pytest.raises(RuntimeError, match=others[0]):
-        zone.call("one.vmpool.accounting", -2, -1, -1)
     for name in others:
         zone.replace(name, PRESENT)
     zone.until(lambda: all(early <= sampled(zone, it) for it in others), "samples are copied")

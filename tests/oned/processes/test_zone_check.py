@@ -12,10 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from lab import history
 from lab.zonelab.trouble import Trouble
 from lab.zonelab.zone import Zone
-from tests.oned.processes.mixed_zone import MixedZone
 
 pytestmark = [
     pytest.mark.integration,
@@ -90,25 +88,6 @@ async def test_an_administrator_finds_keeps_and_releases_an_impaired_leader(zone
     await until_found(("server-0", "unreachable"), ("server-2", "unreachable"), ("", "no_quorum"))
 
 
-def test_a_held_level_is_a_notice_until_it_is_released(tmp_path, source_of):
-    zone = MixedZone(tmp_path)
-
-    def check():
-        return command(zone.named(names[0])["endpoint"], tmp_path / "one_auth", "check")
-
-    try:
-        zone.start_missing(source_of(history.RELEASES["0.5"]))
-        names = zone.order(0)
-        zone.client(zone.leader()).zone.holdlevel(0, True)
-        for name in names:
-            zone.replace(name, str(history.ROOT / "oned" / "src"))
-        zone.until(lambda: "so VMs get no records" in check().stdout, "it is listed")
-        zone.client(zone.leader()).zone.holdlevel(0, False)
-        zone.until(lambda: "[level_held]" not in check().stdout, "it is gone")
-    finally:
-        zone.down()
-
-
 async def test_a_first_server_that_takes_another_name_has_its_quorum(tmp_path):
     zone = Zone(tmp_path)
     try:
@@ -126,25 +105,3 @@ async def test_a_first_server_that_takes_another_name_has_its_quorum(tmp_path):
         assert (only["VOTER"], only["LEADS"]) == ("1", "1")
     finally:
         await zone.close()
-
-
-def test_a_zone_is_checked_during_its_upgrade_from_0_4(tmp_path, source_of):
-    zone = MixedZone(tmp_path)
-
-    def run(name, *words):
-        return command(zone.named(name)["endpoint"], tmp_path / "one_auth", *words)
-
-    try:
-        zone.start_missing(source_of(history.RELEASES["0.4"]))
-        old, upgraded, other = zone.order(0)
-        done = run(old, "check")
-        assert (done.returncode, "could not be checked" in done.stderr) == (255, True)
-
-        zone.replace(upgraded, str(history.ROOT / "oned" / "src"))
-        unknown = {(old, "unknown"), (other, "unknown")}
-        for name in (other, upgraded):
-            zone.until(lambda it=name: findings(run(it, "check", "-j")) == unknown, "it is known")
-        assert "level 6" in run(upgraded, "server-promote", "0", other, "--despite", "all").stderr
-        assert run(old, "server-promote", "0", other).returncode == 0
-    finally:
-        zone.down()

@@ -100,6 +100,7 @@ def _leaves(element: Any, path: str = "") -> Iterator[tuple[str, str]]:
     yield path, (element.text or "").strip()
     seen: Counter[str] = Counter()
     for child in element:
-        name = f"{child.tag}[{oid}]" if (oid := child.findtext("ID")) else child.tag
+        oid = child.findtext("ID") or child.findtext("OID")
+        name = f"{child.tag}[{oid}]" if oid else child.tag
         yield from _leaves(child, f"{path}/{name}#{seen[name]}".removesuffix("#0"))
         seen[name] += 1

@@ -94,11 +94,13 @@ class Zone:
             raise processes.BenchmarkError(f"{program} {words}: {done.stdout}{done.stderr}")
         return done.stdout
 
-    def start(self, *names: str) -> None:
+    def start(self, *names: str, code: Path | None = None) -> None:
+        """Start these servers, with the zone's code unless another release's is given."""
+        source = {"PYTHONPATH": str((code or self._code) / "src")}
         for name in names:
             command = [sys.executable, "-P", str(_LAUNCHER), "serve", "-c", str(self.conf(name))]
             log = self.directory / name / "oned.log"
-            self._running[name] = processes.Child(command, log, self.environment(name))
+            self._running[name] = processes.Child(command, log, self.environment(name) | source)
             self._running[name].start()
 
     def stop(self, *names: str) -> None:
@@ -111,10 +113,10 @@ class Zone:
             del self._running[name]
 
     @contextmanager
-    def running(self, *names: str) -> Iterator[None]:
+    def running(self, *names: str, code: Path | None = None) -> Iterator[None]:
         """Start these servers, or all. Afterwards, kill those that still run."""
         try:
-            self.start(*(names or self.servers))
+            self.start(*(names or self.servers), code=code)
             yield
         finally:
             while self._running:

@@ -1,4 +1,4 @@
-"""After a 0.5 zone is upgraded and protected, backups and MySQL hold no credential."""
+"""After a running zone is protected, backups and MySQL hold no credential."""
 
 import base64
 import gzip
@@ -15,7 +15,7 @@ from xml.etree import ElementTree as ET
 import aiohttp
 import pytest
 
-from lab import history, mariadb
+from lab import mariadb
 from lab.processes import free_ports
 from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.config import load_config
@@ -176,15 +176,15 @@ def acts_as(server, service, key, user):
     return f"<NAME>{user}</NAME>" in (shown or "")
 
 
-def start_with_onegate(zone, source):
+def start_with_onegate(zone):
     """Start the zone with OneGate, a host and hooks that log calls. Return OneGate's ports."""
-    zone.start_missing(source)
+    zone.up()
     zone.down()
     ports = free_ports(3)
     for server, port in zip(zone.listed(), ports, strict=True):
         with (zone.directory / server["name"] / "oned.conf").open("a") as file:
             file.write(f'\nONEGATE_ENDPOINT = "http://127.0.0.1:{port}"\nONEGATE_PORT = {port}\n')
-    zone.start_missing(source)
+    zone.up()
     zone.call("one.host.allocate", "node", "dummy", "dummy", -1)
     for method in ("one.vm.allocate", "one.user.update", "one.user.login", "one.user.allocate"):
         hook = f'NAME={method} TYPE=api CALL={method} COMMAND=/bin/echo ARGUMENTS="$API"'
@@ -205,8 +205,8 @@ def zone(tmp_path, mysql):
     zone.down()
 
 
-async def test_a_new_backup_gives_no_login(zone, mysql, source_of):
-    gate_ports = start_with_onegate(zone, source_of(history.RELEASES["0.5"]))
+async def test_a_new_backup_gives_no_login(zone, mysql):
+    gate_ports = start_with_onegate(zone)
     service_password = ET.fromstring(zone.call("one.serveradmin.info")).findtext("PASSWORD")
     built_in = {"oneadmin": zone.session.partition(":")[2], "serveradmin": service_password}
     # The test blocks its loop for long, and would not notice that an idle connection was closed.
@@ -221,14 +221,6 @@ async def test_a_new_backup_gives_no_login(zone, mysql, source_of):
         assert found_in(take_backup(zone), secrets) >= secrets.keys() - not_stored
 
         with written_to(zone):
-            first, second, last = zone.order(2)
-            zone.replace(first, PRESENT)
-            zone.replace(second, PRESENT)
-            zone.promote(first)
-            with pytest.raises(RuntimeError, match=last):
-                zone.call("one.zone.protectcredentials", 0)
-            zone.replace(last, PRESENT)
-            zone.wait_until_migrated()
             done = run(zone, "onezone", "protect-credentials")
             assert done.returncode == 0, done.stderr
             assert found_in(take_backup(zone), secrets) == set()
