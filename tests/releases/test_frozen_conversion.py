@@ -5,8 +5,8 @@ The servers share this process and have no controller, so each batch begins when
 
 import asyncio
 import json
-import time
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 import pytest
@@ -36,6 +36,8 @@ class FrozenZone(ZoneWithApi):
     def __init__(self, release, directory):
         frozen = thawed.unpack_zone(release, directory)
         super().__init__(directory)
+        now = float(zones.recorded(release)["time"])
+        self.runtime = replace(self.runtime, wall=lambda: now)
         listed = json.loads((frozen / "zone.json").read_text())
         self.authority = pki.create_authority(directory / "authority", listed["zone_uuid"])
         self._cipher = AttributeCipher((frozen / "one_key").read_text())
@@ -50,7 +52,7 @@ class FrozenZone(ZoneWithApi):
 
     async def kill(self, name):
         """Stop a server without a handover."""
-        self.nodes[name].hand_over = lambda *_: asyncio.sleep(0)
+        self.nodes[name].roles.hand_over = lambda *_: asyncio.sleep(0)
         await Zone.stop(self, name)
         await self.apis.pop(name).stop()
 
@@ -104,9 +106,7 @@ async def kill_while_proposing(zone, leader):
 
 
 @pytest.mark.parametrize("release", BELOW_THE_FLOOR)
-async def test_a_kill_of_the_leader_at_each_step_changes_nothing(release, tmp_path, monkeypatch):
-    now = float(zones.recorded(release)["time"])
-    monkeypatch.setattr(time, "time", lambda: now)
+async def test_a_kill_of_the_leader_at_each_step_changes_nothing(release, tmp_path):
     steps = 0
     async with started(release, tmp_path / "calm") as zone:
         while gate.is_closed((leader := await at_the_floor(zone)).reader):

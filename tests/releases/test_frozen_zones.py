@@ -17,6 +17,7 @@ from tools.releases.xml_elements import SESSION
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 FIRST = "server-0"
+RETRY = 2
 SOURCES = [
     *((release, "plain.bck") for release in zones.releases("plain.bck")),
     *((release, "sealed.bck") for release in zones.releases("sealed.bck")),
@@ -43,21 +44,29 @@ def changed_by_a_restore(release):
             yield rf"(image.info \[|/IMAGE\[){image}\b"
 
 
-def check(zone, release, *excused):
-    with zone.client(Client) as client:
-        thawed.wait_until_converted(client)
-        recorded = zones.recorded(release)["answers"]
-        thawed.assert_answers(client, release, recorded, *excused)
-        zone.hold.unlink()
-        eventually(lambda: thawed.unfinished(client, release))
-    thawed.assert_sound(zone)
+def finish_held_orders(client, release):
+    """Retry the operations that a restored zone holds back, since no record vouches for them."""
+    retried = set()
+
+    def unfinished():
+        found = thawed.unfinished(client, release)
+        for noun, oid in {tuple(name.split()) for name, *_ in found} - retried:
+            if noun == "vm" and client.ask(SESSION, "vm.recover", [int(oid), RETRY]):
+                retried.add((noun, oid))
+        return found
+
+    eventually(unfinished)
 
 
 @each_release("zone.tar.xz")
 def test_in_place(release, tmp_path):
     zone = thawed.zone_of(release, tmp_path)
-    with zone.running():
-        check(zone, release)
+    with zone.running(), zone.client(Client) as client:
+        thawed.wait_until_converted(client)
+        thawed.assert_answers(client, release, zones.recorded(release)["answers"])
+        zone.hold.unlink()
+        eventually(lambda: thawed.unfinished(client, release))
+        thawed.assert_sound(zone)
         eventually(lambda: [*{zone.status(name).get("applied") for name in zone.servers}][1:])
         eventually(lambda: [*{str(rows(zone.database(name))) for name in zone.servers}][1:])
 
@@ -79,8 +88,13 @@ def test_after_a_restore(release, source, tmp_path):
         "archive": [tmp_path / "archive", "--latest"],
     }[source]
     zone.run("onedb", "restore", *words, "--first-server", "-c", zone.conf(FIRST))
-    with zone.running(FIRST):
-        check(zone, release, *changed_by_a_restore(release))
+    with zone.running(FIRST), zone.client(Client) as client:
+        thawed.wait_until_converted(client)
+        recorded = zones.recorded(release)["answers"]
+        thawed.assert_answers(client, release, recorded, *changed_by_a_restore(release))
+        zone.hold.unlink()
+        finish_held_orders(client, release)
+        thawed.assert_sound(zone)
 
 
 @each_release("federation.tar.xz")
