@@ -8,7 +8,11 @@ That *ledger* has a row for each history record of a VM: a period with one host,
 """
 
 from oned.model.calls.registry import Registry
-from oned.resources.usage.accounting import records, showback
+from oned.resources.usage.accounting import (
+    records,
+    showback,
+    tracking,  # noqa: F401 (registers its reaction to every write of a VM)
+)
 
 
 def register(registry: Registry) -> None:
