@@ -8,7 +8,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 lazy import yaml
-lazy from ruamel.yaml import YAML, CommentedMap
+lazy from ruamel.yaml import YAML
+lazy from ruamel.yaml.comments import CommentedMap
 lazy from ruamel.yaml.error import YAMLError
 
 from oned.base.errors import ConfigError
