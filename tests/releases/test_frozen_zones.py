@@ -45,11 +45,15 @@ def changed_by_a_restore(release):
 
 
 def finish_held_orders(client, release):
-    """Retry the operations that a restored zone holds back, since no record vouches for them."""
-    retried = set()
+    """Retry the operations that a restored zone holds back, since no record vouches for them.
+
+    No command in a guest is repeated, and the stand-in for the real host reports no VM.
+    """
+    ids, retried = zones.recorded(release)["ids"], set()
+    lost = {f"vm {oid}" for name, oid in ids.items() if name.startswith(("exec", "real_"))}
 
     def unfinished():
-        found = thawed.unfinished(client, release)
+        found = [it for it in thawed.unfinished(client, release) if it[0] not in lost]
         for noun, oid in {tuple(name.split()) for name, *_ in found} - retried:
             if noun == "vm" and client.ask(SESSION, "vm.recover", [int(oid), RETRY]):
                 retried.add((noun, oid))

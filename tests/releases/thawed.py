@@ -20,9 +20,10 @@ CHANGED = {
     "0.1": [
         # Secrets are stored encrypted, and are shown so unless the call asks to decrypt them.
         r"^(?!.* True\] ).*: 'secret-of-[-\w]+' is now '[\w+/]+=*'",
-        # A session with a token reads no credential. One for a group has only that group's rights.
-        r"^alice:(47f03c|4f82e5) user.info .*/(PASSWORD|TOKEN):",
-        r"^alice:4f82e5 documentpool.info",
+        # A tenant no longer reads the password's hash.
+        r"^(?!oneadmin)\S+ user.info .*/PASSWORD: '\w+' is now ''",
+        # A token for one group has only that group's rights, and reads no other token.
+        r"^alice:4f82e5 (documentpool.info|user.info .*/TOKEN:)",
     ],
     "0.3": [
         # A router's NIC with FLOATING_ONLY takes no lease, and no longer counts in the quotas.
