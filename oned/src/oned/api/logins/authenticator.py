@@ -17,11 +17,12 @@ validated again.
 
 import hashlib
 import math
+from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 
-from cachetools import FIFOCache, LRUCache
+from cachetools import FIFOCache
 
 from oned.api.logins.credentials import (
     SERVER_CIPHER,
@@ -132,7 +133,8 @@ class Authenticator:
         self._latest = 0.0
         self._offsets = sources.offsets
         self._keyed_hash = hashlib.blake2b(digest_size=32, key=bytes.fromhex(sources.token(32)))
-        self._sessions: LRUCache[bytes, _Session] = LRUCache(SESSIONS_MAX)
+        # Every call looks here, and ``cachetools`` would take a read beyond its budget of cost.
+        self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._users = UserCache(USERS_MAX)
         self._passwords = PasswordChecks(hasher or Hasher(), self._users, self._clock)
 
@@ -163,6 +165,7 @@ class Authenticator:
         now = self._clock()
         if (cached := self._sessions.get(key)) is not None:
             if now < cached.expires and self._unchanged(cached, reader, version):
+                self._sessions.move_to_end(key)
                 if cached.address != address:
                     cached.address, cached.caller = address, replace(cached.caller, address=address)
                 return cached.caller
@@ -203,6 +206,8 @@ class Authenticator:
             self._sessions[self._hash(session)] = _Session(
                 caller, tuple(names), expires, version, address, accepted.is_single_factor
             )
+            if len(self._sessions) > SESSIONS_MAX:
+                self._sessions.popitem(last=False)
         return caller
 
     def attempt(self, session: str, reader: Reader, address: str) -> Attempt | None:
@@ -254,12 +259,10 @@ class Authenticator:
         no turn, so other addresses could otherwise use this lookup to test passwords.
         """
         now = self._clock()
-        try:  # Every call comes here, and ``get`` costs twice as much.
-            cached = self._sessions[self._hash(session[: _SESSION_LENGTH_MAX + 1])]
-        except KeyError:
+        cached = self._sessions.get(key := self._hash(session[: _SESSION_LENGTH_MAX + 1]))
+        if cached is None or cached.address != address or now >= cached.expires:
             return None
-        if cached.address != address or now >= cached.expires:
-            return None
+        self._sessions.move_to_end(key)
         return cached.caller if self._unchanged(cached, reader, version) else None
 
     def directory_name(self, session: str, reader: Reader, *, again: bool) -> str | None:
