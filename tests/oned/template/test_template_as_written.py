@@ -94,9 +94,10 @@ def test_unicode_files_are_decoded(mark, encoding):
     assert textfiles.decode(f"{mark}A=ü\r\nB=😀\r".encode(encoding)) == "A=ü\nB=😀\n"
 
 
-def test_an_outdated_xml_declaration_is_ignored():
+@pytest.mark.parametrize("encoding", ["latin-1", "utf-8"])
+def test_xml_may_declare_its_encoding(encoding):
     text = '<?xml version="1.0" encoding="ISO-8859-1"?><T><A>ü</A></T>'
-    assert Template.parse(textfiles.decode(text.encode())).get("A") == "ü"
+    assert Template.parse(textfiles.decode(text.encode(encoding))).get("A") == "ü"
 
 
 @pytest.mark.parametrize(
@@ -104,7 +105,7 @@ def test_an_outdated_xml_declaration_is_ignored():
     [
         (b"A=1\r\nB=\xfc", "line 2 is not valid UTF-8"),
         (b"\xef\xbb\xbfA=1\n\n\xfc", "line 3 is not valid UTF-8"),
-        (b'<?xml encoding="latin1"?>\n<T>\xfc</T>', "line 2 .* Latin-1"),
+        (b'<?xml version="1.0"?>\n<T>\xfc</T>', "line 2 .* Latin-1"),
         ("A=1\nB=2".encode("utf-16")[:-1], "line 2 is not valid UTF-16"),
         (gzip.compress(b"A=1", mtime=0), "compressed"),
         (b"A" * 41, "larger than 40 bytes"),

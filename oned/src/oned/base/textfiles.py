@@ -1,11 +1,12 @@
 """Decodes the files that people write, whatever editor or shell saved them.
 
 The standard library recognizes UTF-8, UTF-16 and UTF-32, with or without a byte order mark. Other
-encodings cannot be told apart, so they are refused.
+encodings cannot be told apart, so they are refused, unless an XML declaration names them.
 """
 
 import json
 import re
+from contextlib import suppress
 from pathlib import Path
 from typing import IO, Final
 
@@ -14,6 +15,10 @@ MAX_FILE_BYTES: Final = 16 * 2**20
 _LINE_END: Final = re.compile(r"\r\r?\n|\r")
 # `cat a b` leaves the mark of the second file at the start of a line.
 _LEADING_MARKS: Final = re.compile(r"^\ufeff+", re.MULTILINE)
+_DECLARED: Final = re.compile(
+    rb"""\s*<\?xml [^>]{0,40}encoding=["'](iso-8859-(?:[1-9]|15)|windows-125[0-8]|latin-?1)["']""",
+    re.IGNORECASE,
+)
 
 
 class NotText(OSError):
@@ -47,6 +52,10 @@ def decode(content: bytes) -> str:
     try:
         return _normalised(content.decode(json.detect_encoding(content)))
     except UnicodeDecodeError as error:
+        # Only now, because an editor that saves as UTF-8 leaves the old declaration in place.
+        if declared := _DECLARED.match(content):
+            with suppress(UnicodeDecodeError):
+                return _normalised(content.decode(declared[1].decode()))
         line = _normalised(error.object[: error.start].decode(error.encoding)).count("\n") + 1
         raise NotText(
             f"line {line} is not valid {error.encoding.upper()} (is it Latin-1, Windows-1252,"
