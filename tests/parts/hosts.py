@@ -7,7 +7,7 @@ HOSTS = (
     Part(
         "guests",
         "Debian with cloud-init, hotplug, shared storage, full disks, hanging mounts, an "
-        "upgrade from 0.2, the VM tutorial",
+        "upgrade from the last release, the VM tutorial",
         (
             *files("tests/cloud", "debian_guest first_vm guest_access host_trouble hostlab"),
             *files("tests/cloud", "changed_vms guest_hotplug shared_storage snapshots"),

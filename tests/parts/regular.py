@@ -141,7 +141,7 @@ SYSTEM = (
         "leaders die",
         (
             "tests/releases/test_frozen_zones.py::test_in_place[0.2]",
-            "tests/releases/test_frozen_zones.py::test_after_a_restore[0.6-sealed.bck]",
+            "tests/releases/test_frozen_zones.py::test_after_a_restore[0.1-plain.bck]",
             "tests/releases/test_frozen_conversion.py::*[0.3]",
         ),
         needs=("network tools",),

@@ -74,7 +74,9 @@ class FrozenZone(ZoneWithApi):
             for node in self.nodes.values()
         )
         assert others == [first, first]
-        return first
+        # This row follows the certificates, which are new at each start.
+        attributes = [row for row in first["system_attributes"] if row[0] != "ONED_MEMBER_KEYS"]
+        return first | {"system_attributes": attributes}
 
 
 @asynccontextmanager
@@ -113,7 +115,7 @@ async def test_a_kill_of_the_leader_at_each_step_changes_nothing(release, tmp_pa
             await zone.convert_batch(leader)
             steps += 1
         expected = await zone.result()
-    assert steps
+    assert steps or release == "0.6", "whose only step is the level"
 
     async with started(release, tmp_path / "troubled") as zone:
         await zone.replace_leader(await zone.leader())

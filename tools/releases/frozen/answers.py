@@ -73,7 +73,7 @@ class Client(xml_elements.Zone):
         for noun, path in _OUTCOMES.items():
             for oid in self.objects(noun):
                 if xml := self.ask(SESSION, f"{noun}.info", [oid]):
-                    root = etree.fromstring(xml)
+                    root: Any = etree.fromstring(xml)
                     if values := sorted(f"{it.tag}={it.text}" for it in root.xpath(path)):
                         found[f"{noun} {oid}"] = values
         return found
