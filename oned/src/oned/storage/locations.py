@@ -341,7 +341,8 @@ class Bucket:
         """Return the shared S3 client, creating it on first use."""
         if not self._client:
             self._client.append(self._connect())
-        return self._client[0]
+        store: S3Store = self._client[0]
+        return store
 
     def _connect(self, **more: str) -> S3Store:
         """Build an S3 client with the region, endpoint, CA and credentials from the ``AWS_*``
