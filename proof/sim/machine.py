@@ -22,7 +22,7 @@ from oned.raft.types import Term
 from oned.raft.writes import Write
 from oned.resources.catalogue import LATEST, all_methods
 from oned.server import database
-from oned.storage import durability_note, export, snapshot
+from oned.storage import durability_note, export, server_state, snapshot
 from oned.storage.applying import Applied
 from oned.storage.mirror import Mirror
 from oned.storage.store import Store
@@ -52,7 +52,10 @@ CONFIG = parse_config(default_text().replace("SERVER_ID   = -1", 'SERVER_ID = "A
 
 
 PRETENDED = LATEST + 1
-"""The level of the simulated release. It adds nothing, but the zone must rise to it."""
+"""The level of the simulated release. It adds nothing, but the zone must rise to it.
+
+A run sets ``server_state.LATEST`` to it. The worlds that other tests build keep the real level.
+"""
 
 MIXED_EVERY = 5
 """One seed in this many has servers of two versions."""
@@ -296,7 +299,7 @@ class Machine(Host):
             solo=False,
             name=self.name,
             digest_pass_seconds=DIGEST_PASS_SECONDS,
-            latest_level=LATEST if release is Former else PRETENDED,
+            latest_level=LATEST if release is Former else server_state.LATEST,
             config=Config(raft=self.config.raft),
         )
 
@@ -311,7 +314,7 @@ class Machine(Host):
 
         In mixed worlds it is random until the level has risen.
         """
-        mixed = self.world.seed % MIXED_EVERY == 1 and self.world.level() < PRETENDED
+        mixed = self.world.seed % MIXED_EVERY == 1 and self.world.level() < server_state.LATEST
         return Former if mixed and self.world.chance("releases").random() < 0.5 else Options
 
     def _failed(self, failed: asyncio.Future[None]) -> None:

@@ -20,7 +20,9 @@ def test_a_part_names_what_exists_and_is_documented(part):
     for test in part.tests:
         file, _, name = test.partition("::")
         assert (ROOT / file).exists()
-        assert name[:1] in ("", "*") or f"def {name}(" in (ROOT / file).read_text()
+        assert (
+            name[:1] in ("", "*") or f"def {name.partition('[')[0]}(" in (ROOT / file).read_text()
+        )
 
 
 @pytest.mark.parametrize("markers", [(), ("integration",)])

@@ -407,6 +407,7 @@ def test_a_service_template_of_version_6_gets_the_format_of_7(imported):
     }
 
 
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # pytest has the threads.
 def test_several_processes_give_the_same_zone_as_one(imported, cloud, monkeypatch):
     for number in range(12):
         graphics = {"TYPE": "vnc", "PORT": 5900 + number // 2}

@@ -68,7 +68,7 @@ def covers(nouns="", views=""):
 @covers(
     "vm vmpool template",
     "vms vm placement screen vm-graphs vm-backups vm-firewall operations cost"
-    " templates template template-text overview health activity recent-activity submitted"
+    " templates template-text overview health activity recent-activity submitted"
     " availability availability-counts vm-availability",
 )
 def virtual_machines(zone):

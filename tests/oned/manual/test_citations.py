@@ -40,7 +40,7 @@ def test_cited_pages_and_sections_exist():
         for citation in _CITATION.findall(text)
         if citation != "NAME"
     }
-    assert {file.split("/")[0] for file, _ in cited} == {"oned", "operator", "charts"}
+    assert {file.split("/")[0] for file, _ in cited} == {"oned", "charts"}
     assert sorted(entry for entry in cited if not exists(entry[1])) == []
 
 

@@ -1,6 +1,6 @@
 """Converts a zone that an earlier release stored to the floor, level 8. Only this knows old forms.
 
-A zone is *closed* until it has the floor's level and has finished the data migrations here. It
+A zone is closed until it has the floor's level and has finished the data migrations here. It
 elects a leader and replicates, but refuses calls and runs none of the leader's loops. The leader
 raises the level with one log entry, which also stores a progress row for each migration, and then
 runs these in order. Each batch is a log entry, so the next leader resumes where the last one ended.

@@ -80,5 +80,5 @@ def test_a_cancelled_capture_is_discarded(zone):
 
 
 def test_the_user_is_warned_of_the_new_tpm(zone):
-    (note,) = zone.decide(disk_saveas.caveats, Vm.load(zone, 0))
+    (note,) = disk_saveas.caveats(Vm.load(zone, 0))
     assert "recovery key" in note

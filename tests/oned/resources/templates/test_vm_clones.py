@@ -182,5 +182,5 @@ def test_an_interrupted_copy_leaves_no_image_locked(zone, ending):
 def test_a_pause_is_announced_only_for_several_disks_with_one_on_ceph(zone, notes):
     vm = Vm.load(zone, zone.boot())
     file, ceph = {"DISK_TYPE": "FILE"}, {"DISK_TYPE": "RBD"}
-    assert zone.decide(notes, vm, [file, file]) == zone.decide(notes, vm, [ceph]) == []
-    assert "is paused" in zone.decide(notes, vm, [file, ceph])[0]
+    assert notes(vm, [file, file]) == notes(vm, [ceph]) == []
+    assert "is paused" in notes(vm, [file, ceph])[0]
