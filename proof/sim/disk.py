@@ -151,7 +151,7 @@ class Disk:
 
     def edit(self, *statements: str) -> None:
         """Change the content behind the back of the servers, while none runs here."""
-        connection = sqlite3.connect(":memory:", isolation_level=None)
+        connection = in_memory()
         connection.deserialize(self.durable.content)
         for statement in statements:
             connection.execute(statement)
@@ -165,7 +165,7 @@ class Disk:
 
     def rot(self, chance: random.Random) -> None:
         """Flip one bit of one record of the log, if there is any."""
-        connection = sqlite3.connect(":memory:", isolation_level=None)
+        connection = in_memory()
         connection.deserialize(self.durable.content or empty_content())
         rows = connection.execute("SELECT log_index, sqlcmd FROM logdb ORDER BY log_index")
         records = [row for row in rows.fetchall() if row[1]]
@@ -207,6 +207,18 @@ def _look(connection: Connection, before: Image) -> Image:
     )
 
 
+class _Disposable(sqlite3.Connection):
+    def __del__(self) -> None:
+        self.close()
+
+
+def in_memory() -> sqlite3.Connection:
+    """Return an empty database that needs no closing, since a simulated crash closes nothing."""
+    return sqlite3.connect(
+        ":memory:", isolation_level=None, check_same_thread=False, factory=_Disposable
+    )
+
+
 class Connection(SharedConnection):
     """The one connection to a disk's database; commits are seen, and refused when it is full."""
 
@@ -232,6 +244,9 @@ class Connection(SharedConnection):
     def close(self) -> None:
         """Kept open: readers and the writer are this one connection."""
 
+    def __del__(self) -> None:
+        sqlite3.Connection.close(self)
+
 
 class Pinned:
     """A connection and its cursor, which read one image and return its texts as bytes.
@@ -247,7 +262,7 @@ class Pinned:
 
     def execute(self, sql: str, parameters: Any = (), /) -> Pinned:
         if self._source is self._own and self._own.serialize() != self._content:
-            self._source = sqlite3.connect(":memory:")
+            self._source = in_memory()
             self._source.deserialize(self._content)
         factory, self._source.text_factory = self._source.text_factory, bytes
         try:

@@ -19,7 +19,7 @@ from oned.model.tables import levels
 from oned.model.tables.entry import Row, Value
 from oned.raft.types import Entry
 from oned.storage import tables
-from proof.sim.disk import empty_content
+from proof.sim.disk import empty_content, in_memory
 
 TABLES = tuple(tables.REPLICATED)
 _encode = msgspec.msgpack.Encoder().encode
@@ -38,7 +38,7 @@ class Reference:
     """The tables as they must be after each committed entry."""
 
     def __init__(self, content: bytes, index: int) -> None:
-        self._connection = sqlite3.connect(":memory:", isolation_level=None)
+        self._connection = in_memory()
         self._connection.deserialize(content or empty_content())
         self.index = index
         self._now: Digests = {table: digest(self._connection, table) for table in TABLES}
