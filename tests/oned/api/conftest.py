@@ -34,7 +34,7 @@ from oned.raft.types import (
 )
 from oned.storage import tables
 from oned.storage.bootstrap import bootstrap_change
-from proof.sim.disk import empty_content
+from proof.sim.disk import empty_content, in_memory
 
 ONEADMIN = "oneadmin:opennebula"
 ENDPOINT = "http://localhost:2633/RPC2"
@@ -44,7 +44,7 @@ class Database:
     """A ``ReplicatedDatabase`` over one SQLite database; counts what it applied."""
 
     def __init__(self, content: bytes = b"") -> None:
-        self.connection = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
+        self.connection = in_memory()
         self.connection.deserialize(content or empty_content())
         self.versions = Counter()
         self.applied = 0

@@ -7,10 +7,7 @@ from oned.fitness.overview import Overview, Server, Shown, State
 STEP = "Run 'oned harden'."
 HTTP = problems.PLAIN_HTTP.found("The API accepts plain HTTP", remedy=STEP)
 RETENTION = problems.NO_RETENTION.found("Old records have no retention", remedy=STEP)
-UNSEALED_OF_0_6 = problems.UNSEALED.found("Not every server seals its backups")
-CONVERTING = problems.PLAIN_CREDENTIALS.found(
-    "The stored credentials are still being converted", remedy=production.AWAIT_CONVERSION
-)
+UNSEALED = problems.UNSEALED.found("Not every server seals its backups", remedy=STEP)
 LOCAL = problems.BACKUPS_LOCAL.found("They are here")
 KEY = problems.RECOVERY_KEY.found("It is here")
 
@@ -31,22 +28,14 @@ def zone(*findings_by_server, cleartext=()):
     return Overview("s0", tuple(servers))
 
 
-def test_servers_that_differ_or_run_0_6_cause_one_notice_with_one_step():
-    (notice,) = problem_list.standing(
-        zone([UNSEALED_OF_0_6], [RETENTION, LOCAL], [RETENTION, HTTP])
-    )
+def test_servers_that_differ_cause_one_notice_with_one_step():
+    (notice,) = problem_list.standing(zone([UNSEALED], [RETENTION, LOCAL], [RETENTION, HTTP]))
     assert (notice.name, notice.severity, notice.failover) == ("not_production", "notice", False)
     assert notice.text == (
         "The zone is not ready for production: the API accepts plain HTTP; not every server seals"
         " its backups; old records have no retention"
     )
     assert notice.remedy == STEP
-
-
-def test_a_zone_of_0_6_is_told_the_commands_that_it_has():
-    (notice,) = problem_list.standing(zone([UNSEALED_OF_0_6, CONVERTING], [], []))
-    assert "still being converted" in notice.text
-    assert notice.remedy == f"{production.AWAIT_CONVERSION} {problems.UNSEALED.remedy}"
 
 
 def test_plain_requests_are_part_of_the_notice_and_still_concern_a_failover():
@@ -60,8 +49,8 @@ def test_plain_requests_are_part_of_the_notice_and_still_concern_a_failover():
     ]
 
 
-def test_plain_requests_to_a_server_of_0_6_are_not_lost():
-    listed = problem_list.standing(zone([UNSEALED_OF_0_6], [], [], cleartext=("s0",)))
+def test_plain_requests_to_a_zone_with_https_are_listed_apart():
+    listed = problem_list.standing(zone([UNSEALED], [], [], cleartext=("s0",)))
     assert [concern.name for concern in listed] == ["cleartext", "not_production"]
 
 

@@ -35,7 +35,6 @@ class Sources:
         token: the given number of cryptographically random bytes, in hex.
         asleep: the seconds for which the machine was suspended, which ``now`` does not count.
         is_sure: whether ``wall`` is reliable enough for irreversible actions, such as deletions.
-        is_proven: unused; release 0.5 accepted it.
         offsets: how other times differ from ``wall``, as of its last call.
     """
 
@@ -45,7 +44,6 @@ class Sources:
     token: Callable[[int], str] = _token
     asleep: Callable[[], float] = field(default=_asleep, kw_only=True)
     is_sure: Callable[[], bool] = field(default=lambda: True, kw_only=True)
-    is_proven: Callable[[], bool] = field(default=lambda: True, kw_only=True)
     offsets: Callable[[], ClockOffsets] = field(default=lambda: NO_OFFSETS, kw_only=True)
 
     def shown_time(self) -> float:

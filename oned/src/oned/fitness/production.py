@@ -25,9 +25,6 @@ LACKS = (
 AWAIT_CONVERSION = "See 'onezone migrations'. In a federation, the master hashes passwords."
 PROTECT_PRIMARY = "Protect the credentials in the primary zone: a standby follows it."
 
-_FORMER_REMEDIES = ("Run 'onezone protect-credentials'", "Run 'onedb seal")
-"""How the advice of servers of 0.6 begins. They have no single step."""
-
 
 def lacks(concerns: Sequence[Concern]) -> list[Concern]:
     """Return those of ``concerns`` that the notice replaces.
@@ -59,9 +56,6 @@ def _notice(parts: Sequence[Concern]) -> Concern:
     if receivers := [part.server for part in parts if part.server]:
         clauses[0] += f", which other machines have lately sent to {listed(receivers)}"
     remedies = list(dict.fromkeys(part.remedy for part in of_zone))
-    current = [remedy for remedy in remedies if not remedy.startswith(_FORMER_REMEDIES)]
-    if set(current) - {AWAIT_CONVERSION, PROTECT_PRIMARY}:
-        remedies = current
     text = f"The zone is not ready for production: {'; '.join(clauses)}"
     notice = problems.NOT_PRODUCTION.concern(text, remedy=" ".join(remedies))
     return replace(notice, failover=any(part.failover for part in parts))

@@ -18,7 +18,7 @@ from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
 SCRATCH = ".restore-"
-"""The prefix of the temporary directories that release 0.5 may have left."""
+"""The prefix of a restore's temporary directories, which a crash may leave behind."""
 
 
 def write(database: Path, path: Path, *, replace: bool = False) -> export.Export:

@@ -16,7 +16,7 @@ from oned.base.background import Supervisor
 from oned.fitness.clocks import Memory
 
 _BYTES = 256
-"""Release 0.5 overwrites only so many, so no content may be longer."""
+"""The file is overwritten in place with this many bytes, so no content may be longer."""
 
 
 def read(database: Path) -> Memory | None:
