@@ -58,7 +58,16 @@ def test_no_mutant_uses_a_name_that_the_source_no_longer_has(tmp_path: Path) -> 
     for mutant in MUTANTS:
         for module, text in mutated_sources(mutant).items():
             (tmp_path / f"{mutant.name}.{module}.py").write_text(text)
-    check = [sys.executable, "-m", "ruff", "check", "--isolated", "--select=F821", str(tmp_path)]
+    check = [
+        sys.executable,
+        "-m",
+        "ruff",
+        "check",
+        "--isolated",
+        "--target-version=py315",
+        "--select=F821",
+        str(tmp_path),
+    ]
     done = subprocess.run(check, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout
 

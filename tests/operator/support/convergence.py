@@ -315,6 +315,7 @@ def _check_status(world: World) -> None:
         "LeaderElected": "True",
         "RoutingInSync": "True",
         "AllServersReady": "True",
+        "AllServersFit": "True",
         "Progressing": "False",
         "Degraded": "False",
         "ConfigInSync": "True",
