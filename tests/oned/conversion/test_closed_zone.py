@@ -9,6 +9,7 @@ from oned.controller import converter
 from oned.conversion import gate
 from oned.conversion.history import Level
 from oned.conversion.migrations import MIGRATIONS
+from oned.fitness import problem_list
 from oned.model import activation, standby
 from oned.model.calls.data_migrations import PROGRESS, Progress
 from oned.model.calls.draft import Draft
@@ -92,6 +93,19 @@ async def test_an_earlier_release_leads_for_as_long_as_it_runs(tmp_path):
             assert reason.endswith(f"upgraded too: {', '.join(sorted(zone.former))}")
         await upgrade(zone, SERVERS[2])
         await until(lambda: not any(gate.is_closed(it.reader) for it in zone.nodes.values()))
+
+
+async def test_a_server_that_returns_with_an_earlier_release_is_reported(tmp_path):
+    async with old_zone(tmp_path, Level.SHARED_FAULTS) as zone:
+        await zone.stop(SERVERS[2])
+        await upgrade(zone, *SERVERS[:2])
+        await converter.run(await changes_of_leader(zone))
+        await zone.start(SERVERS[2])
+        await asyncio.sleep(2 * ABSENT_SECONDS)
+        problems = problem_list.standing((await zone.leader()).overview())
+        assert {("unreachable", SERVERS[2]), ("quorum", "")} <= {
+            (it.name, it.server) for it in problems
+        }
 
 
 async def test_a_minority_names_the_servers_that_it_waits_for(tmp_path):

@@ -61,8 +61,8 @@ def reason(reader: Reader, obstacle: str = "") -> str:
             stage += f", and {left[0].name} has done {left[0].done} of {left[0].total} rows"
     if not obstacle and standby.is_read_only(reader):
         obstacle = (
-            "It is read-only, so it is converted with its primary: upgrade that."
-            " A standby can also be promoted, and a handover cancelled"
+            "It is read-only. A standby is converted with its primary: upgrade that, or run"
+            " 'onezone promote'. After a handover, 'onezone activate' lets it be converted"
         )
     text = f"the zone is being converted to level {FLOOR} ({stage})"
     return f"{text}. {obstacle}" if obstacle else text

@@ -119,7 +119,10 @@ def of_membership(server: Server, *, runs: bool = False) -> Iterator[Concern]:
     """
     name = server.name
     if server.state is State.UNREACHABLE and runs:
-        remedy = "Check the route and the firewall on its peer port, and read its log."
+        remedy = (
+            "Check the route and the firewall on its peer port, and read its log. Upgrade it if its"
+            " release is older than the others'."
+        )
         yield problems.UNREACHABLE.concern(
             f"{name} runs, but is cut off", server=name, remedy=remedy
         )

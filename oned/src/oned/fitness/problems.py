@@ -415,7 +415,7 @@ CLOSED = Problem(
     Severity.DEGRADED,
     Subject.SERVER,
     "The server refuses calls until the data of an earlier release is converted",
-    "Upgrade all servers of the zone. The leader then converts it by itself.",
+    "Do what its text says, if it names an obstacle. Otherwise wait: the leader converts the data.",
 )
 
 LEVEL_HELD = Problem(

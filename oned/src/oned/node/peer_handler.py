@@ -157,7 +157,10 @@ class PeerHandler:
             level = self._replica.store.state.level
             if link.is_incoming and levels.supported(hello.supports) < level:
                 # A copy from before an upgrade does not fence itself. A member is dialled anyway.
-                raise Untold(f"{link.name} does not support zone level {level}: it may be a copy")
+                raise Untold(
+                    f"{link.name} does not support zone level {level}: upgrade it. If that member"
+                    " is upgraded already, this may be a copy of it"
+                )
             if reason := address_conflicts.disagreement(
                 self._addresses(link.name), hello.addresses
             ):

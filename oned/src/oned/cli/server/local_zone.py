@@ -25,6 +25,7 @@ import msgspec
 
 from oned.agent.trust import client_context
 from oned.base import textfiles
+from oned.base.errors import OnedError
 from oned.cli.client import ApiError, Client, load_authorities
 from oned.cli.polling import attempts
 from oned.cli.server.local_server import (
@@ -278,6 +279,7 @@ class LocalZone:
         Raises:
             ServerFailed: a server's process has ended, or there is no leader in time. After a
                 timeout, the error quotes the first server's log.
+            OnedError: the zone is still closed after that time.
         """
         for _ in attempts(WAIT_SECONDS, POLL_SECONDS):
             leader = self.leader()
@@ -286,6 +288,9 @@ class LocalZone:
             for name, entry in self.entries.items():
                 if not self.servers[name].is_running(entry.pid):
                     raise ServerFailed(self.servers[name], "its process ended")
+        for name, server in self.servers.items():
+            if reason := (server.status() or {}).get("closed"):
+                raise OnedError(f"{name} runs, but still refuses calls, because {reason}")
         first = next(iter(self.servers.values()))
         raise ServerFailed(first, f"no leader after {WAIT_SECONDS:g} seconds")
 

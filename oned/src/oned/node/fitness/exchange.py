@@ -11,6 +11,7 @@ from typing import NamedTuple
 from oned.fitness.choice import WINDOW_SECONDS, Attempt
 from oned.fitness.clocks import ZoneClock
 from oned.fitness.reports import FRESH_SECONDS, FitnessReport, PastTransfer, Timing
+from oned.model.tables import levels
 from oned.node.connections import Connections
 from oned.node.replica import Replica
 from oned.node.runtime import Runtime
@@ -128,10 +129,16 @@ class Exchange:
             self._send(link.name)  # so that it can measure the round trip
 
     def _link(self, name: str) -> Link | None:
-        """Return the connection to an accepted member, or else None."""
+        """Return the connection to an accepted member, or else None.
+
+        A member whose release lacks the zone's level gets no entries, and so counts as cut off.
+        """
         link = self._connections.link(name)
-        is_member = self._replica.core.configuration.named(name) is not None
-        return link if link and is_member and not link.refused else None
+        configuration = self._replica.core.configuration
+        if link is None or link.refused or configuration.named(name) is None:
+            return None
+        is_too_old = link.hello and levels.supported(link.hello.supports) < configuration.level
+        return None if is_too_old else link
 
     def _send(self, name: str) -> None:
         """Send this server's report to one member, unless it is unavailable or backlogged."""
