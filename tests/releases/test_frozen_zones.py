@@ -39,6 +39,7 @@ def changed_by_a_restore(release):
         vms = f"({ids['backup']}|{ids['saved']})"
         yield rf"(vm.info \[|/VM\[|/HISTORY\[){vms}\b"
         yield rf"(datastore.info \[|/DATASTORE\[){ids['backups']}\b.*/IMAGES"
+        yield rf"/DATASTORE_QUOTA/DATASTORE\[{ids['backups']}\]/(SIZE|IMAGES)_USED"
         pool = next(xml for _, method, _, xml in recorded["answers"] if method == "imagepool.info")
         for image in etree.fromstring(pool).xpath("IMAGE[TYPE=6 and STATE=4]/ID/text()"):
             yield rf"(image.info \[|/IMAGE\[){image}\b"
