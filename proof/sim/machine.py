@@ -61,6 +61,11 @@ MIXED_EVERY = 5
 """One seed in this many has servers of two versions."""
 
 
+def newest_level() -> int:
+    """Return the highest level that servers open: ``PRETENDED`` in a run, else the real one."""
+    return int(vars(server_state)["LATEST"])
+
+
 class Former(Options):
     """An older version, without the pretended level, and with a longer lease."""
 
@@ -299,7 +304,7 @@ class Machine(Host):
             solo=False,
             name=self.name,
             digest_pass_seconds=DIGEST_PASS_SECONDS,
-            latest_level=LATEST if release is Former else server_state.LATEST,
+            latest_level=LATEST if release is Former else newest_level(),
             config=Config(raft=self.config.raft),
         )
 
@@ -314,7 +319,7 @@ class Machine(Host):
 
         In mixed worlds it is random until the level has risen.
         """
-        mixed = self.world.seed % MIXED_EVERY == 1 and self.world.level() < server_state.LATEST
+        mixed = self.world.seed % MIXED_EVERY == 1 and self.world.level() < newest_level()
         return Former if mixed and self.world.chance("releases").random() < 0.5 else Options
 
     def _failed(self, failed: asyncio.Future[None]) -> None:

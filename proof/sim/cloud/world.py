@@ -13,7 +13,6 @@ from oned.model.tables.entry import Change
 from oned.node import Node, Observers, Settings
 from oned.raft.timing import Options
 from oned.raft.types import Member
-from oned.storage import server_state
 from proof.sim.cloud import ceph, lvm
 from proof.sim.cloud.declarations import CEPH, MIXED, ON_SAN, SHARED
 from proof.sim.cloud.driver import SimDriver
@@ -23,7 +22,7 @@ from proof.sim.cloud.judge import Judge
 from proof.sim.cloud.storage import STORAGE_HOST
 from proof.sim.cloud.tables import IMAGE_DATASTORE, SYSTEM_DATASTORES
 from proof.sim.ledger import Reference
-from proof.sim.machine import CONFIG, Machine
+from proof.sim.machine import CONFIG, Machine, newest_level
 from proof.sim.world import World
 
 SERVERS = 3
@@ -125,6 +124,6 @@ class CloudWorld(World):
     @property
     def is_upgraded(self) -> bool:
         """Whether all servers have the last level, and so an open zone."""
-        return [node.store.state.level for _, node in self.nodes()] == [server_state.LATEST] * len(
+        return [node.store.state.level for _, node in self.nodes()] == [newest_level()] * len(
             self.machines
         )
