@@ -1,5 +1,6 @@
 """A zone of the former release's real package is upgraded, one server at a time, under writes."""
 
+import re
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -49,7 +50,9 @@ def test_servers_are_upgraded_in_turn_and_one_is_rolled_back(
     def install(name: str, file: str, before: str, after: str) -> None:
         server = front_end.lab.computers[name]
         # A server can wait long between these two steps: for apt's other packages, and its turn.
-        assert "warning: unable" not in server.shell(f"dpkg --unpack /mnt/{file} 2>&1")
+        said = server.shell(f"dpkg --unpack /mnt/{file} 2>&1")
+        # A rollback leaves needrestart's settings, as dpkg does with every configuration file.
+        assert not re.search(r"warning: unable(?!.*/etc/needrestart)", said)
         assert after in server.shell("oned --version")
         assert front_end.status(name)["version"] == before
         still_works_as(server, before)
