@@ -28,7 +28,7 @@ from lab import history
 from lab.processes import BenchmarkError, Child, free_ports, wait_until
 
 HOSTS = 1250
-STARTS = 5
+STARTS = 15
 COMMAND_RUNS = 11
 LIST_TURNS = 15
 LISTS_PER_TURN = 4

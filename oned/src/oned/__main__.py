@@ -16,6 +16,7 @@ def main() -> None:
     if os.getpid() == 1:
         signal.signal(signal.SIGTERM, lambda number, _: os._exit(128 + number))
     with startup.fast_imports():
+        startup.import_lazily(*startup.CLICK)
         from oned.cli.server import main as command  # noqa: PLC0415 (loading is most of that time)
 
     command.main()

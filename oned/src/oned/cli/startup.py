@@ -13,6 +13,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib import import_module
 
+CLICK = ("click.core", "click.types", "click.decorators")
+
 
 @contextmanager
 def fast_imports() -> Iterator[None]:

@@ -1,7 +1,7 @@
 """Distinguishes misspelt attribute names from those that this server merely does not use."""
 
-import difflib
 from collections.abc import Collection
+lazy import difflib
 
 from oned.template.schema import near_miss
 

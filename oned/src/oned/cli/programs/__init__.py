@@ -22,7 +22,7 @@ def main() -> None:
     """Run the program that ``sys.argv[0]`` names, and exit."""
     name = os.path.basename(sys.argv[0])  # noqa: PTH119 - pathlib is not loaded yet
     with startup.fast_imports():
-        startup.import_lazily("click.core", "click.types", "click.decorators")
+        startup.import_lazily(*startup.CLICK)
         if "--help" not in sys.argv:
             startup.import_lazily("http.client", "email.feedparser", "xmlrpc.client")
         program = load(name)
