@@ -28,7 +28,6 @@ ALLOWED = {
         "cli/programs/onehost/root_login.py": (2, "it reads the output of ssh and sudo"),
         "cli/command.py": (4, "click's errors have only their text, and the rest only adds help"),
         "cli/topics.py": (2, "a topic's title is its key"),
-        "fitness/production.py": (1, "servers of 0.6 send a remedy without a code"),
         "cli/server/draining.py": (1, "it avoids repeating a text"),
         "federation/forwarding.py": (1, "it looks for the warning that it has just added"),
         "importing/settings.py": (1, "it shortens a text for display"),
