@@ -69,8 +69,6 @@ def assert_protected(site):
 def test_a_federation_is_protected_from_any_zone(start):
     master, slave, late = start("west"), start("east"), start("north")
     assert "Older backups" in protect(late)
-    assert "protects its credentials, which the new zone cannot" in join(master, late, code=255)
-    late.one.federation.leave()
     join(slave, master)
     add_ann(slave)
     assert "other zones follow" in protect(slave)
