@@ -278,16 +278,3 @@ def describe_too_old(zones: Iterable[MemberZone]) -> str:
     """Say which of the ``zones`` do not support the floor, and what to do; "" if all do."""
     below = describe_below(zones, FLOOR)
     return below and f"federation level {FLOOR} is not supported by {below}: upgrade there first"
-
-
-def has_level(reader: Reader, level: int) -> bool:
-    """Return True if all zones support the federation level ``level``, so that it may be used.
-
-    With several members, the level must also have been recorded in the current epoch.
-    """
-    epoch = read(reader).epoch
-    if level <= (max(epoch.level, FLOOR) if epoch else FLOOR):
-        return True
-    return level <= supported(reader) and (
-        epoch is None or [it.zone_id for it in members(reader)] == [zone_id(reader)]
-    )
