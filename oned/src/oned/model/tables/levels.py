@@ -28,6 +28,8 @@ class Level(IntEnum):
 
     MAINTENANCE = 8
     """Trusted SSH host keys, the maintenance of hosts, and moves between kinds of datastores."""
+    SAFE_DEFAULTS = 9
+    """Plain HTTP ends, the archive is sealed, and credentials are protected."""
 
 
 FIRST = 1

@@ -19,7 +19,7 @@ from onezone_operator.resources.rewrites import applied_image
 
 _VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
 
-ZONE_LEVELS = frozendict({(0, 7): 8, (0, 8): 8})
+ZONE_LEVELS = frozendict({(0, 7): 8, (0, 8): 9})
 """The highest zone level of the previous release and of this one, which the operator supports."""
 
 _PREVIOUS = min(ZONE_LEVELS)
