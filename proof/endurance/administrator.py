@@ -62,15 +62,13 @@ class Administrator:
         await wait_until(is_migrated, "the level has risen and the data is migrated")
         await zone.wait_until_healthy(_ON_LOCAL_DISKS, *(lack.name for lack in production.LACKS))
 
-    async def harden(self) -> None:
-        """Give each server the production settings, take the recovery key, and take a backup."""
+    async def create_recovery_key(self) -> None:
+        """Have all servers seal their backups for a new recovery key, and take a backup."""
         zone = self._zone
-        for name in NAMES:
-            await zone.command(name, "oned", "harden", "--confirm")
-            zone.remember_settings(name)
-            await self._restart(name)
+        await zone.command(FIRST, "onedb", "seal", "--new-key", self._key)
+        for name in (SECOND, THIRD):
+            await zone.command(name, "oned", "pki", "renew")
         first = zone.installations[FIRST]
-        shutil.move(first.etc / "recovery.key", self._key)
         # What the package's timer does, and then the job that copies the backups elsewhere.
         first.environment |= {
             "ONE_BACKUPS": str(self._backup.with_name("nightly")),

@@ -148,7 +148,7 @@ class Run:
 
         steps: dict[str, Callable[[], Awaitable[None]]] = {
             "upgrading": partial(administrator.upgrade, present),
-            "adding the production settings": administrator.harden,
+            "creating a recovery key": administrator.create_recovery_key,
             "moving VMs to shared storage": partial(
                 administrator.move_to_shared_storage, self._tenants_paused()
             ),

@@ -54,7 +54,7 @@ def test_one_flag_confirms_and_its_aliases_are_hidden():
                 assert {"--confirm", "--yes"} <= set(option.opts), path
                 assert option.get_help_record(click.Context(command))[0] == "--confirm", path
                 confirming.append(path)
-    assert {"oned harden", "oneuser login", "kubectl-onezone recover"} < set(confirming)
+    assert {"oneuser login", "kubectl-onezone recover"} < set(confirming)
 
 
 def test_only_commands_about_another_zone_require_its_id():

@@ -1,9 +1,8 @@
-"""``oned bootstrap``, ``join``, ``invite`` and ``harden`` on machines with systemd and the package.
+"""``oned bootstrap``, ``join`` and ``invite`` on machines with systemd and the package.
 
 Those that take ``machines`` share them, and each continues where the one before has ended.
 """
 
-import re
 import shutil
 
 import pytest
@@ -199,33 +198,6 @@ def test_a_restored_copy_joins_only_by_giving_its_database_up(installed_lab):
         lambda: "copy-0 has the zone's CA too" in first.shell("oned invite --revoke 2>&1"),
         "a second CA is noticed",
     )
-
-
-def test_harden_gives_a_running_zone_the_profile(installed_lab):
-    switch_off(installed_lab)
-    first, *others = servers = installed_lab.boot_computers("old-0", "old-1", "old-2")
-    at_once(servers, "dpkg -i /mnt/1.deb")
-    first.shell("systemctl enable --now opennebula")
-    for machine in others:  # An open invitation works for a zone that was made in the old way.
-        machine.shell(JOIN.findall(first.shell("oned invite --servers 1"))[0])
-    first.shell("oneuser create alice secret")
-    wait_until(lambda: problems(first) == {"not_production"}, "one notice")
-    assert "first on the CA's server" in others[0].shell("oned harden --confirm 2>&1 || true")
-    before = first.shell(SETTINGS)
-    assert "Nothing was changed" in first.shell("oned harden")
-    assert "has no HTTPS yet" in first.shell("oned harden --https-only --confirm 2>&1 || true")
-    assert first.shell(SETTINGS) == before
-
-    for option in ("", "--https-only"):
-        for machine in servers:
-            print(machine.shell(f"oned harden --confirm {option}"))
-            machine.shell("oneuser update alice --append <<END\nA=1\nEND")
-        assert "nothing to change" in first.shell(f"oned harden {option}")
-    wait_until(
-        lambda: problems(first) - {"flapping"} == {"recovery_key", "backups_local"}, "two tasks"
-    )
-    assert not re.search("http://", first.shell("onezone show 0"))
-    first.shell("oneuser show --user alice --password secret")
 
 
 def test_one_command_goes_back_in_time_and_one_recovers_a_lost_quorum(installed_lab):

@@ -229,7 +229,7 @@ SERVERS = (
     ),
     Part(
         "installation",
-        "`oned bootstrap`, `join` and `harden`; the installation page, up to a guest and a restore",
+        "`oned bootstrap` and `join`; the installation page, up to a guest and a restore",
         files("tests/hosts", "bootstrap installation_page"),
         needs=("network tools", "host lab", "Debian machines", "plain hosts"),
         workers_per_cpu=0,

@@ -92,9 +92,6 @@ def test_vms_outlive_the_leader_and_a_second_run_only_repairs(zone):
 
 def test_refusals_name_a_way_that_works(zone, tmp_path):
     run(ONED, "zone", "up", "--servers", "2", "--dir", zone.directory)
-    refused = run(ONED, "harden", "--confirm", "-c", zone.directory / "server-0/oned.conf", code=1)
-    assert "sealed backups" in run("sh", "-c", f"{ONED.parent}/{refused.partition('Run: ')[2]}")
-
     run(ONED, "zone", "down", "--dir", zone.directory)
     moved = zone.directory.rename(tmp_path / "moved")
     refused = run(ONED, "zone", "up", "--dir", moved, code=1)

@@ -3,7 +3,7 @@
 Begin with ``main``.
 
 main          the commands of ``oned``
-bootstrapping ``bootstrap``; ``joining``, ``inviting`` and ``hardening`` are alike
+bootstrapping ``bootstrap``; ``joining`` and ``inviting`` are alike
 protecting    the steps of the production profile that these share
 units         the package's systemd units
 enrolment     ``setup``, ``pki serve`` and ``pki renew``

@@ -12,7 +12,6 @@ from oned.base.constants import CA_PORT
 from oned.base.errors import ConfigError, PeerError
 from oned.cli import startup
 from oned.cli.command import exit_code, run, version_text
-from oned.cli.confirmation import confirm_option
 from oned.cli.server import rotating
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
@@ -30,7 +29,6 @@ lazy from oned.cli.server import (
     bootstrapping,
     draining,
     enrolment,
-    hardening,
     inviting,
     leading,
     local_commands,
@@ -351,20 +349,6 @@ def invite(
         inviting.revoke(config_path)
     else:
         inviting.invite(config_path, servers, valid_for, recovery_key)
-
-
-@oned.command()
-@config_option
-@click.option("--https-only", is_flag=True, help="Also turn plain HTTP off")
-@confirm_option()
-def harden(config_path: Path, *, https_only: bool, confirm: bool) -> None:
-    """Give a running zone the protections that "oned bootstrap" gives a new one.
-
-    Run it as root on each server, the CA's server first. It shows what it will change, and asks.
-    It adds sealed backups, protected credentials, a retention, and HTTPS beside HTTP. When all
-    clients use HTTPS, repeat it on each server with --https-only.
-    """
-    hardening.harden(config_path, https_only=https_only, confirm=confirm)
 
 
 @oned.command()

@@ -1,4 +1,4 @@
-"""The steps of the production profile that ``oned bootstrap``, ``join`` and ``harden`` share.
+"""The steps of the production profile that ``oned bootstrap`` and ``join`` share.
 
 Each can be repeated.
 """

@@ -1,4 +1,4 @@
-"""Fits a server to the machine on which ``oned bootstrap``, ``join`` or ``harden`` runs.
+"""Fits a server to the machine on which ``oned bootstrap`` or ``join`` runs.
 
 - ``choices``: the options that override what is found
 - ``network``: chooses the floating IP's interface, and the server's own address and names
