@@ -103,7 +103,7 @@ def _join(zone: Oned, master: Oned) -> float:
 def _delay(master: Oned, slave: Oned, plan: Plan) -> Figure:
     local, shared = [], []
     with _calls(master) as in_master, _calls(slave) as in_slave:
-        user = in_master("user.allocate", "changed", "secret", "")
+        user = in_master("user.allocate", "changed", "a-secret", "")
         for number in range(plan.writes):
             value, began = f"value-{number}", time.perf_counter()
             in_master("document.update", 0, f"NOTE={value}", 0)
@@ -141,7 +141,7 @@ def _rates(lone: Oned, federated: dict[str, Oned], plan: Plan) -> Iterator[Figur
 def _joining(master: Oned, directory: Path, plan: Plan) -> Figure:
     """A restore fills one database, so these zones have one server too."""
     leader, backup = master.leader(), directory / "master.bck"
-    call = master.call(leader, "one.user.allocate", f"user-{_SERIAL}", "secret", "")
+    call = master.call(leader, "one.user.allocate", f"user-{_SERIAL}", "a-secret", "")
     load = Load(master.port(leader), (call,) * 16, b"<boolean>1<", serial=_SERIAL.encode())
     if Generator(load, seconds=_WAIT_SECONDS, most=plan.users).outcome().total < plan.users:
         raise BenchmarkError(f"{plan.users} users were not created in time")

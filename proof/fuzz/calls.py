@@ -35,7 +35,7 @@ WELL_FORMED = 0.7
 """Share of the calls whose values are mutated, and share of those that stay XML."""
 
 _NOT_XML = re.compile(r"[^\t\n\r\x20-\ud7ff]")
-_ADMIN, _USER = "oneadmin:opennebula", "mallory:pw"
+_ADMIN, _USER = "oneadmin:opennebula", "mallory:password"
 _LOCKS_OUT = ("one.user.passwd", "one.user.chauth")
 """With these, the user could lock itself out."""
 
@@ -100,7 +100,7 @@ class Target:
         await self._node.start(None)
         while not self._node.status().serving:
             await self._node.roles.changed.wait()
-        await self.ask_admin("one.user.allocate", "mallory", "pw", "", [1])
+        await self.ask_admin("one.user.allocate", "mallory", "password", "", [1])
         await self.ask_admin("one.document.allocate", 'NAME="of oneadmin" SECRET="s"', 7)
         self._before = self._others()
 
@@ -158,7 +158,7 @@ class Target:
         if isinstance(found, list) and found[0] is not True:
             return "failure"
         if name in _LOCKS_OUT:
-            await self.ask_admin("one.user.chauth", 2, "core", "pw")
+            await self.ask_admin("one.user.chauth", 2, "core", "password")
         return "success"
 
 

@@ -22,7 +22,7 @@ ADDRESSES = 4
 """Source addresses of the clients, so that the per-address limit is not the only one tested."""
 
 USERS = tuple(f"eve{number}" for number in range(4))
-PASSWORD = "pw"
+PASSWORD = "password"
 TYPE = 666
 DOCUMENTS = 16
 DOCUMENT_BYTES = 1 << 20

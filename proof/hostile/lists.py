@@ -35,7 +35,7 @@ SECONDS = 10.0
 
 QUIET_SECONDS = 10.0
 
-_SESSION = "reader:pw"
+_SESSION = "reader:password"
 _LISTS = (
     xmlrpc.client.dumps((_SESSION, -2, -1, -1, TYPE), "one.documentpool.info"),
     xmlrpc.client.dumps((_SESSION,), "one.userpool.info"),
@@ -116,7 +116,7 @@ def prepare(url: str, session: str) -> None:
         numbers = itertools.count()
 
         def allocate_user() -> Any:
-            return one.user.allocate(session, f"user{next(numbers)}", "pw", "", [1])
+            return one.user.allocate(session, f"user{next(numbers)}", "password", "", [1])
 
         for oid in allocated(USERS, allocate_user):
             one.user.update(session, oid, f'A="{"x" * USER_BYTES}"', 0)

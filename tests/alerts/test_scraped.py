@@ -38,7 +38,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[dict[str,
         found = json.loads((directory / "zone.json").read_text())["servers"]
         session = (directory / "one_auth").read_text().strip()
         with xmlrpc.client.ServerProxy(found[0]["endpoint"]) as proxy:
-            assert proxy.one.user.allocate(session, "alice", "secret", "core", [])[0]
+            assert proxy.one.user.allocate(session, "alice", "a-secret", "core", [])[0]
         yield found
     finally:
         zone("down", "--dir", directory)

@@ -67,14 +67,14 @@ def create_vm(machine, name):
 
 
 def test_a_newcomer_connects_logs_in_and_uses_pyone(server, client):
-    server.succeeds("oneuser", "create", "alice", "a long secret")
-    login = ("--user", "alice", "--password", "a long secret")
+    server.succeeds("oneuser", "create", "alice", "a long a-secret")
+    login = ("--user", "alice", "--password", "a long a-secret")
     for url in (server.url, server.url.replace("https", "http")):
         code, output = client.run("onevm", "list", "--endpoint", url, *login)
         assert (code, "onezone connect 127.0.0.21:2633 --fingerprint" in output) == (255, True)
 
     assert client.connect(server).endswith("Next, log in:\n  oneuser login NAME\n")
-    client.log_in("alice", "a long secret")
+    client.log_in("alice", "a long a-secret")
     vm = create_vm(client, "first")
     done = run([sys.executable, EXAMPLES / "pyone/list_vms.py"], client.variables())
     assert (done.stdout, done.stderr) == (f"{vm} first\n", "")

@@ -166,7 +166,7 @@ def test_a_vm_is_published_without_what_belongs_to_this_zone(one, typed):
 
 def test_a_tenant_exports_an_administrators_app_with_its_guards(one, typed):
     market = one.market.allocate(f"NAME=tenants {WEB}")
-    one.user.allocate("erin", "secret", "core", [])
+    one.user.allocate("erin", "a-secret", "core", [])
     network = one.vn.allocate("NAME=slow VN_MAD=bridge AR=[TYPE=ETHER, SIZE=4]", -1)
     private = one.secgroup.allocate("NAME=private")
     nics = f'NIC=[NETWORK_ID={network}, SECURITY_GROUPS="0,{private}", FILTER_IP_SPOOFING=YES]'
@@ -178,7 +178,7 @@ def test_a_tenant_exports_an_administrators_app_with_its_guards(one, typed):
     settle(lambda: [it for it in one.imagepool.info(*ALL).IMAGE if it.STATE == 4])
     typed(f"onemarketapp vm-template import priced --market {market} --vmname priced")
     settle(lambda: [app for app in apps(one, market).values() if app.STATE != 1])
-    printed = typed("onemarketapp export priced mine -d 1", session="erin:secret")
+    printed = typed("onemarketapp export priced mine -d 1", session="erin:a-secret")
     assert f"Left out security group {private}" in printed
     made = next(it for it in one.templatepool.info(*ALL).VMTEMPLATE if it.NAME == "mine").TEMPLATE
     assert (made["CPU_COST"], made["DISK"]["TOTAL_IOPS_SEC"]) == ("5", "50")

@@ -31,7 +31,7 @@ pytestmark = [
 ]
 
 DEPLOYING, RUNNING, WARNING, SCALING = 1, 2, 4, 8
-TENANT = "alice:secret"
+TENANT = "alice:a-secret"
 
 
 class FrontEnds:

@@ -84,8 +84,8 @@ def start(zone, follower, tmp_path):
 
 @pytest.fixture(scope="module")
 def user(one):
-    one.user.allocate("settings", "secret", "core")
-    return "settings", "secret"
+    one.user.allocate("settings", "a-secret", "core")
+    return "settings", "a-secret"
 
 
 @needs("ONEFLOW_DIR")

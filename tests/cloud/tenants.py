@@ -60,7 +60,7 @@ class Tenant:
     def create(
         cls, cloud: Cloud, zone: Servers, name: str, first_ip: str, driver: str = VXLAN
     ) -> Tenant:
-        user = cloud.call("user.allocate", name, "secret", "core")
+        user = cloud.call("user.allocate", name, "a-secret", "core")
         text = f"{driver}\nPHYDEV = eth0\n"
         network = cloud.ensure("vn", name, f"{text}AR = [TYPE=IP4, IP={first_ip}, SIZE=9]", -1)
         group = cloud.call("secgroup.allocate", f"NAME = {name}\n{RULES.format(network)}")

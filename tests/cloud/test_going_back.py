@@ -39,7 +39,7 @@ def test_an_inactive_zone_changes_nothing(lab, tmp_path):
             type_ = administrator.type
             assert "Not activated" in type_("onezone show 0")
             assert "is not activated" in type_("onevm poweroff web", fails=True)
-            type_("oneuser create new secret")
+            type_("oneuser create new a-secret")
 
             refusal = type_("onezone activate 0", fails=True)
             assert "--front-end HOST" in refusal

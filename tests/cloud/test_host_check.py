@@ -380,9 +380,9 @@ def test_states_formats_and_rights(cloud: Cloud, host: Host) -> None:
     assert "is offline" in onehost_check(cloud, "1")[2]
     cloud.call("host.status", 1, 0)
     assert findings(cloud, host) == []
-    cloud.call("user.allocate", "alice", "secret", "core")
+    cloud.call("user.allocate", "alice", "a-secret", "core")
     for name in ("1", host.address, "unknown"):
-        code, output, errors = onehost_check(cloud, name, session="alice:secret")
+        code, output, errors = onehost_check(cloud, name, session="alice:a-secret")
         assert (code, output, "Not authorized" in errors) == (FAILED, "", True)
     assert "HOST named unknown not found" in onehost_check(cloud, "unknown")[2]
 

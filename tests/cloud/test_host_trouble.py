@@ -155,8 +155,8 @@ def test_a_retry_avoids_a_vnc_port_that_is_in_use(cloud: Cloud, host: Host) -> N
 
 
 def test_a_tenant_needs_permission_for_loopback_and_delays_nobody(cloud: Cloud, host: Host) -> None:
-    cloud.call("user.allocate", "alice", "secret", "core")
-    alice, store = Client(cloud.client.endpoint, "alice:secret"), cloud.find("datastore", NAME)
+    cloud.call("user.allocate", "alice", "a-secret", "core")
+    alice, store = Client(cloud.client.endpoint, "alice:a-secret"), cloud.find("datastore", NAME)
 
     def download(name: int) -> None:
         alice.call("one.image.allocate", f"NAME=i{name} PATH=http://127.0.0.1:8000/{name}", store)

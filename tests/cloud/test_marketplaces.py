@@ -86,8 +86,8 @@ def test_an_app_from_an_http_marketplace_boots(cloud: Cloud, web: str, tmp_path:
     assert (tmp_path / "file").read_bytes() == content
     cloud.call("image.delete", image)
 
-    cloud.call("user.allocate", "carol", "secret", "core", [])
-    carol = Client(cloud.client.endpoint, "carol:secret")
+    cloud.call("user.allocate", "carol", "a-secret", "core", [])
+    carol = Client(cloud.client.endpoint, "carol:a-secret")
     typed(carol, f"onemarketapp export app mine -d {NAME}")
     guest = carol.call("one.template.instantiate", cloud.find("template", "mine"), "", False, "")
     settle(lambda: not cloud.address(guest))
@@ -191,8 +191,8 @@ def test_apps_of_a_site_are_verified_and_stay_off_the_hosts_loopback(cloud: Clou
     storage.path(f"{markets.PUBLIC_DIR}/inner").chmod(0o644)
     inner = marketsite.redirect(f"http://127.0.0.1:{markets.PORT}/inner")
     packed = gzip.compress(disk + bytes(4 << 20))
-    cloud.call("user.allocate", "dave", "secret", "core", [])
-    dave = Cloud(Client(cloud.client.endpoint, "dave:secret"), cloud.lab)
+    cloud.call("user.allocate", "dave", "a-secret", "core", [])
+    dave = Cloud(Client(cloud.client.endpoint, "dave:a-secret"), cloud.lab)
     with marketsite.running(cloud.lab.address(1)) as site:
         site.add(marketsite.appliance("packed", packed), packed)
         site.add(marketsite.appliance("changed", disk), disk[:-1] + b"x")

@@ -99,8 +99,8 @@ def test_the_command_continues_an_upload(cloud: Cloud, zone: Servers, tmp_path, 
     settle(lambda: "Uploading: 50% (16 of 32 MB)" not in run(client, "show disk"))
     for offset, status in ((HALF + 1, 416), (len(DISK), 413), (-1, 400)):
         assert request(client, f"{image}?offset={offset}", b"x")[0] == status
-    cloud.call("user.allocate", "bob", "secret", "core", [])
-    for session, status in (("bob:secret", 403), ("bob:wrong", 401)):
+    cloud.call("user.allocate", "bob", "a-secret", "core", [])
+    for session, status in (("bob:a-secret", 403), ("bob:wrong", 401)):
         assert request(Client(client.endpoint, session), f"{image}", b"x")[0] == status
 
     lines: list[str] = []

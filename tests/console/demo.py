@@ -71,10 +71,10 @@ class Demo:
     def add_tenant(self, name: str) -> str:
         """Create a user with a group of their own, and return their session."""
         uid = self.call(
-            "user.allocate", name, "secret", "core", [self.call("group.allocate", name)]
+            "user.allocate", name, "a-secret", "core", [self.call("group.allocate", name)]
         )
         self.call("acl.addrule", f"{_ONE_USER | uid:x}", _VMS_AND_TEMPLATES, _CREATE)
-        return f"{name}:secret"
+        return f"{name}:a-secret"
 
     def run_vm(self, name: str, session: str = "", more: str = "") -> int:
         template = f'NAME="{name}" CPU=0.1 MEMORY=64 {more}'

@@ -8,7 +8,7 @@ from lab.cloudlab.cloud import settle
 from tests.console.demo import PUBLIC, Demo
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDtqJ7zOtqQtYqOo0CpvDXNlMhV3HeJDpjrASKGLWdop"
-TENANT = "maria:secret"
+TENANT = "maria:a-secret"
 
 _PRICES = "CPU_COST=180 MEMORY_COST=0.09 DISK_COST=0.002"
 _RULES = """DESCRIPTION="Public web servers"

@@ -72,7 +72,7 @@ def test_every_page_of_an_administrator(demo, visit, objects):
 
 
 def test_the_navigation_of_a_tenant_leads_only_to_pages_that_work(demo, visit, objects):
-    tenant = visit(demo.url, "jonas:secret")
+    tenant = visit(demo.url, "jonas:a-secret")
     links = tenant.page.locator("aside a").evaluate_all("all => all.map((it) => it.hash.slice(2))")
     assert {"zone", "users", "groups"}.isdisjoint(links)
     for path in links:

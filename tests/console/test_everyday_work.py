@@ -126,20 +126,24 @@ def test_a_tenant_sees_their_own_cost_and_changes_their_password(demo, visit):
     assert total != "0.00"
 
     tenant.go("account", "dana")
-    new = {"Current password": "secret", "New password": "better", "Repeat it": "better"}
+    new = {
+        "Current password": "a-secret",
+        "New password": "better-word",
+        "Repeat it": "better-word",
+    }
     tenant.fill_in("Change password", new)
     tenant.sees("Log in")
-    visit(demo.url, "dana:better")
+    visit(demo.url, "dana:better-word")
 
 
 def test_an_app_of_two_disks_is_imported_once_although_the_leader_dies(demo, visit):
-    demo.call("user.allocate", "carol", "secret", "core", [])
+    demo.call("user.allocate", "carol", "a-secret", "core", [])
     with marketsite.running() as site:
         for name in ("system", "data"):
             site.add(marketsite.appliance(name))
         site.add(marketsite.appliance("shop", type="VMTEMPLATE", disks=["system", "data"]))
         scenery.add_marketplace(demo, site)
-    tenant, killed = visit(demo.url_of(demo.followers()[0]), "carol:secret"), []
+    tenant, killed = visit(demo.url_of(demo.followers()[0]), "carol:a-secret"), []
 
     def lose_the_answer(route):
         route.fetch()
@@ -151,8 +155,8 @@ def test_an_app_of_two_disks_is_imported_once_although_the_leader_dies(demo, vis
     tenant.page.route("**/submit", lose_the_answer, times=1)
     tenant.fill_in("Import app", {"Datastore": "demo"})
     tenant.sees("IMAGE_ID")
-    images = demo.call("imagepool.info", -3, -1, -1, session="carol:secret")
-    templates = demo.call("templatepool.info", -3, -1, -1, session="carol:secret")
+    images = demo.call("imagepool.info", -3, -1, -1, session="carol:a-secret")
+    templates = demo.call("templatepool.info", -3, -1, -1, session="carol:a-secret")
     counts = images.count("<IMAGE>"), templates.count("<VMTEMPLATE>"), templates.count("<DISK>")
     assert (len(killed), counts) == (1, (2, 1, 2))
     tenant.page.go_back()

@@ -35,10 +35,10 @@ def boots(cloud, vm, scratch):
 
 
 def test_from_an_uploaded_iso_to_a_clone(cloud, zone, visit, tmp_path):
-    cloud.call("user.allocate", "carol", "secret", "core", [])
+    cloud.call("user.allocate", "carol", "a-secret", "core", [])
     leader, term = zone.leader()
     cloud.client = zone.client(avoiding=leader)
-    tenant = visit(cloud.client.endpoint.replace("/RPC2", "/console/"), "carol:secret")
+    tenant = visit(cloud.client.endpoint.replace("/RPC2", "/console/"), "carol:a-secret")
     page, dialog = tenant.page, tenant.page.get_by_role("dialog")
 
     def tab(name):

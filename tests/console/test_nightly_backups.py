@@ -7,11 +7,11 @@ from tests.console import words
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
-NORA = "nora:secret"
+NORA = "nora:a-secret"
 
 
 def test_a_set_of_vms_is_backed_up_every_night(demo, visit):
-    demo.call("user.allocate", "nora", "secret", "core", [1])
+    demo.call("user.allocate", "nora", "a-secret", "core", [1])
     demo.call("datastore.allocate", "NAME=vault TYPE=BACKUP_DS DS_MAD=dummy", -1)
     for name in ("shop", "mail"):
         demo.run_vm(name, NORA)

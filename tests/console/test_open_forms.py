@@ -23,7 +23,7 @@ def send(user):
 
 
 def test_a_quota_keeps_the_limits_that_were_not_touched(demo, visit):
-    uid = demo.call("user.allocate", "quoted", "secret", "core", [1])
+    uid = demo.call("user.allocate", "quoted", "a-secret", "core", [1])
     demo.call("user.quota", uid, "VM=[VMS=3, MEMORY=4096] DATASTORE=[ID=1, IMAGES=7]")
     admin = visit(demo.url, demo.session)
     dialog = admin.page.get_by_role("dialog")

@@ -19,7 +19,7 @@ from tests.console import scenery
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 ADMIN, TENANT = "admin", "tenant"
-_SECRETS = {"PASSWORD": "pw", "REPEATED": "pw"}
+_SECRETS = {"PASSWORD": "password", "REPEATED": "password"}
 _RANGE = {"IP": "10.8.0.1", "SIZE": "9"}
 GOOD = {
     "user-create": _SECRETS,

@@ -23,16 +23,16 @@ def key(name):
 
 
 def test_forms_show_keys_traffic_and_owners(demo, visit):
-    uid = demo.call("user.allocate", "emil", "secret", "core", [1])
+    uid = demo.call("user.allocate", "emil", "a-secret", "core", [1])
     demo.call("user.update", uid, f'SSH_PUBLIC_KEY="{key("emil")}"', 1)
     addresses = "AR=[TYPE=IP4, IP=192.0.2.10, SIZE=20]"
     network = demo.call("vn.allocate", f"NAME=staff VN_MAD=fw BRIDGE=br9 {addresses}", -1)
     text = f"""NAME=demo-server CPU=0.1 MEMORY=64 DISK=[IMAGE_ID=0] NIC=[NETWORK_ID={network}]
         CONTEXT=[NETWORK=YES, SSH_PUBLIC_KEY="{key("dana")}"]"""
-    template = demo.call("template.allocate", text, session="emil:secret")
+    template = demo.call("template.allocate", text, session="emil:a-secret")
     for noun in ("image", "template"):
         demo.call(f"{noun}.chmod", 0, *PUBLIC)
-    emil = visit(demo.url, "emil:secret")
+    emil = visit(demo.url, "emil:a-secret")
     dialog = emil.page.get_by_role("dialog")
 
     def check(name):

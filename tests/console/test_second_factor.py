@@ -23,7 +23,7 @@ def tab(chromium):
         visits.append(it := Visit(chromium.new_page(), url))
         it.page.goto(url)
         it.page.get_by_label("User").fill(user)
-        it.page.get_by_label("Password").fill("secret")
+        it.page.get_by_label("Password").fill("a-secret")
         it.button("Log in").click()
         expect(it.page.get_by_label("Code from")).to_be_visible()
         return it
@@ -46,7 +46,7 @@ def enter(visit, typed, refusal=""):
 
 def test_a_code_works_once_whichever_leader_dies(demo, tab):
     demo.add_tenant("ann")
-    uid = fromstring(demo.call("user.info", -1, session="ann:secret")).findtext("ID")
+    uid = fromstring(demo.call("user.info", -1, session="ann:a-secret")).findtext("ID")
     demo.call("user.update", int(uid), IN_SUNSTONE, 1)
     ann = tab(demo.url, "ann")
     ann.inspect("code")
@@ -64,7 +64,7 @@ def test_a_code_works_once_whichever_leader_dies(demo, tab):
 
 def test_a_member_enrols_and_gets_a_token(demo, tab):
     demo.add_tenant("bea")
-    gid = fromstring(demo.call("user.info", -1, session="bea:secret")).findtext("GID")
+    gid = fromstring(demo.call("user.info", -1, session="bea:a-secret")).findtext("GID")
     demo.call("group.update", int(gid), "REQUIRE_SECOND_FACTOR=YES", 1)
     bea = tab(demo.url, "bea")
     bea.inspect("enrolment")
@@ -102,8 +102,10 @@ def test_a_code_works_once_in_a_federation_and_without_its_master(demo, tab):
     (slave,) = fromstring(demo.call("zonepool.info")).xpath("ZONE[ID != 0]")
     url = slave.findtext("TEMPLATE/ENDPOINT").replace("/RPC2", "/console/")
     for name in ("dee", "eve"):
-        demo.call("user.update", demo.call("user.allocate", name, "secret", "core"), IN_SUNSTONE, 1)
-    follower = Client(slave.findtext("TEMPLATE/ENDPOINT"), "eve:secret")
+        demo.call(
+            "user.update", demo.call("user.allocate", name, "a-secret", "core"), IN_SUNSTONE, 1
+        )
+    follower = Client(slave.findtext("TEMPLATE/ENDPOINT"), "eve:a-secret")
     settle(lambda: SECRET not in follower.call("one.user.info", -1))
     dee, again = tab(demo.url, "dee"), tab(url, "dee")
     enter(dee, used := code(ahead=30))

@@ -40,7 +40,7 @@ def owners(zone, pool, *more):
 
 
 def add_user(admin, name):
-    admin.fill_in("Add user", {"Name": name, "Password": "secret", "Repeat it": "secret"})
+    admin.fill_in("Add user", {"Name": name, "Password": "a-secret", "Repeat it": "a-secret"})
     expect(rows(admin, "Members").filter(has_text=name)).to_have_count(1)
 
 
@@ -97,16 +97,16 @@ def test_an_empty_zone_gets_all_that_a_tenant_needs(local, visit):
     expect(rows(admin, "Networks")).to_contain_text(["inside"])
     admin.inspect("group-set-up")
 
-    wen, sam = visit(url, "wen:secret"), visit(url, "sam:secret")
+    wen, sam = visit(url, "wen:a-secret"), visit(url, "sam:a-secret")
     for user, names in ((wen, ["lan", "inside"]), (sam, ["lan"])):
         follow(user, "Networks")
         expect(user.page.locator("td[data-label=Name] a")).to_have_text(names)
     devices = "DISK=[IMAGE_ID=0] NIC=[NETWORK_ID=1]"
     with pytest.raises(ApiError, match=r"USE NET \[1\]"):
-        local.run_vm("intruder", "sam:secret", devices)
-    vm = local.run_vm("shop", "wen:secret", devices)
+        local.run_vm("intruder", "sam:a-secret", devices)
+    vm = local.run_vm("shop", "wen:a-secret", devices)
     with pytest.raises(ApiError, match="limit of 1 reached"):
-        local.run_vm("second", "wen:secret")
+        local.run_vm("second", "wen:a-secret")
     follow(wen, "Groups", "web")
     add_user(wen, "wil")
     admin.go(f"vms/{vm}/backups", "shop")

@@ -36,10 +36,10 @@ def test_from_an_ssh_key_to_a_restored_backup(demo, marketplace, visit):
     admin.go("groups", "Add group")
     admin.fill_in("Add group", {"Name": "shop"})
     admin.go("users", "Add user")
-    passwords = dict.fromkeys(("Password", "Repeat it"), "secret")
+    passwords = dict.fromkeys(("Password", "Repeat it"), "a-secret")
     admin.fill_in("Add user", {"Name": "dana", **passwords, "Group": "shop"})
 
-    tenant, key = visit(demo.url, "dana:secret"), asyncssh.generate_private_key("ssh-ed25519")
+    tenant, key = visit(demo.url, "dana:a-secret"), asyncssh.generate_private_key("ssh-ed25519")
     page, public_key = tenant.page, key.export_public_key().decode().strip()
     page.evaluate("window.isSamePage = true")
 

@@ -29,10 +29,10 @@ def disk(tmp_path):
 def tenant(cloud, zone, visit):
     """A user's tab, on a follower."""
     if "carol" not in cloud.call("userpool.info"):
-        cloud.call("user.allocate", "carol", "secret", "core", [])
+        cloud.call("user.allocate", "carol", "a-secret", "core", [])
     cloud.call("user.quota", 2, f"DATASTORE=[ID={cloud.find('datastore', NAME)}, SIZE=10]")
     cloud.client = zone.client(avoiding=zone.leader()[0])
-    user = visit(cloud.client.endpoint.replace("/RPC2", "/console/"), "carol:secret")
+    user = visit(cloud.client.endpoint.replace("/RPC2", "/console/"), "carol:a-secret")
     user.go("images", "Upload image")
     return user
 
@@ -100,7 +100,7 @@ def test_an_upload_shows_progress_and_survives_the_leader(cloud, zone, tenant, d
 def test_an_upload_is_continued_on_another_server(cloud, zone, tenant, visit, disk):
     leader, held = zone.leader()[0], []
     endpoint = cloud.info("zone", 0).findtext(f".//SERVER[NAME='{leader}']/ENDPOINT")
-    first = visit(endpoint.replace("/RPC2", "/console/"), "carol:secret")
+    first = visit(endpoint.replace("/RPC2", "/console/"), "carol:a-secret")
     first.go("images", "Upload image")
     behind_a_proxy(first, held.append)
     upload(first, disk)

@@ -81,12 +81,12 @@ def test_the_busiest_vms_are_found_on_a_follower_and_migrated(demo, visit):
 
 def test_a_vm_is_found_and_shared_with_a_colleague(demo, visit):
     for name in ("dana", "emil"):
-        demo.call("user.allocate", name, "secret", "core", [1])
+        demo.call("user.allocate", name, "a-secret", "core", [1])
     text = "NAME=staff VN_MAD=bridge AR=[TYPE=IP4, IP=10.9.0.1, SIZE=40]"
     nic = f"NETWORK_ID={demo.call('vn.allocate', text, -1)}"
-    wiki = demo.run_vm("wiki", "dana:secret", f"NIC=[{nic}, IP=10.9.0.2]")
-    demo.run_vm("team-docs", "dana:secret", f"NIC=[{nic}, IP=10.9.0.21]")
-    dana = visit(demo.url, "dana:secret")
+    wiki = demo.run_vm("wiki", "dana:a-secret", f"NIC=[{nic}, IP=10.9.0.2]")
+    demo.run_vm("team-docs", "dana:a-secret", f"NIC=[{nic}, IP=10.9.0.21]")
+    dana = visit(demo.url, "dana:a-secret")
     names = dana.page.locator(NAMES)
     for search in (f"#{wiki}", "10.9.0.2"):
         dana.go("vms", "team-docs")
@@ -99,7 +99,7 @@ def test_a_vm_is_found_and_shared_with_a_colleague(demo, visit):
     expect(names).to_have_text(["wiki"])
     names.click()
 
-    emil = visit(demo.url, "emil:secret")
+    emil = visit(demo.url, "emil:a-secret")
     emil.go("vms", "No virtual machines yet")
     dialog = dana.page.get_by_role("dialog")
     dana.button("Share").click()

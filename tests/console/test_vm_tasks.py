@@ -11,7 +11,7 @@ from tests.console.demo import PUBLIC
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
-DANA, EMIL = "dana:secret", "emil:secret"
+DANA, EMIL = "dana:a-secret", "emil:a-secret"
 _NETWORK = "NAME=office VN_MAD=fw BRIDGE=br9 AR=[TYPE=IP4, IP=192.0.2.10, SIZE=20]"
 
 
@@ -19,7 +19,7 @@ _NETWORK = "NAME=office VN_MAD=fw BRIDGE=br9 AR=[TYPE=IP4, IP=192.0.2.10, SIZE=2
 def office(demo):
     """Dana and Emil are in the group users, and may use the demo's image and template."""
     for name in ("dana", "emil"):
-        demo.call("user.allocate", name, "secret", "core", [1])
+        demo.call("user.allocate", name, "a-secret", "core", [1])
     for noun in ("image", "template"):
         demo.call(f"{noun}.chmod", 0, *PUBLIC)
     return demo.call("vn.allocate", _NETWORK, -1)

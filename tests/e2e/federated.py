@@ -30,7 +30,7 @@ def wait_until_shared(master: onezones.Zone, slave: onezones.Zone, user: str) ->
 
     def is_shared() -> bool:
         with contextlib.suppress(kube.CommandFailed):
-            run(slave, "oneuser", "create", user, "secret")
+            run(slave, "oneuser", "create", user, "a-secret")
         return user in users(master) and user in users(slave)
 
     kube.wait_until(f"both zones have {user}", is_shared, timeouts.SERVER_BACK)

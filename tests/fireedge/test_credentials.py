@@ -42,7 +42,7 @@ NAMES = (f"user{number}" for number in itertools.count())
 class Login:
     """An attempt to log in, with its HTTP ``status``, and the session that it opens."""
 
-    def __init__(self, fireedge, name, password="secret", factor=""):
+    def __init__(self, fireedge, name, password="a-secret", factor=""):
         self.name, self._url = name, fireedge.url.replace("/sunstone", "/api/")
         self._opener = build_opener(ProxyHandler({}), HTTPCookieProcessor())
         totp = factor and fresh_code(factor)
@@ -121,7 +121,7 @@ def demo(ldap_conf, tmp_path_factory):
         demo.start()
         demo.run_vm("desktop", demo.add_tenant("early"), "GRAPHICS=[TYPE=VNC, PASSWD=sesame]")
         demo.call("user.update", find(demo, "user", "early"), IN_SUNSTONE, APPEND)
-        demo.call("user.login", "early", "early-token", 3600, -1, session="early:secret")
+        demo.call("user.login", "early", "early-token", 3600, -1, session="early:a-secret")
         yield demo
     finally:
         demo.stop()
@@ -151,7 +151,7 @@ def state(request, demo, admin):
 
 @pytest.fixture
 def uid(admin):
-    return admin.call("POST", "user/allocate", username=next(NAMES), password="secret")
+    return admin.call("POST", "user/allocate", username=next(NAMES), password="a-secret")
 
 
 @pytest.fixture
@@ -161,7 +161,7 @@ def tenant(demo, fireedge, uid):
 
 def test_earlier_credentials_work_in_a_newly_configured_fireedge(build, demo, tmp_path):
     with FireEdge(build, tmp_path, demo) as fireedge:
-        for password in ("secret", "early-token"):
+        for password in ("a-secret", "early-token"):
             assert Login(fireedge, "early", password).status == NEEDS_CODE
             assert Login(fireedge, "early", password, SECRET).status == OK
 

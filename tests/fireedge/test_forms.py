@@ -44,7 +44,7 @@ def test_a_tenant_sets_a_key_and_creates_a_template_and_a_vm(demo, tenant):
 
 
 def test_a_tenant_attaches_a_disk_takes_a_snapshot_and_gets_a_console(demo, tenant):
-    vm = run_vm(demo, "worker", f"{TENANT}:secret")
+    vm = run_vm(demo, "worker", f"{TENANT}:a-secret")
     tenant.go("/vm")
     tenant.click("refresh", f"vms-{vm}", "tab-storage")
     tenant.click("action-disk-attach", "action-disk-attach-volatile")

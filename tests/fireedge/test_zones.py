@@ -16,7 +16,7 @@ FIRST = "server-0"
 
 
 def test_forms_and_live_updates_outlive_the_leader(demo, tenant):
-    vm = run_vm(demo, "survivor", f"{TENANT}:secret")
+    vm = run_vm(demo, "survivor", f"{TENANT}:a-secret")
     if demo.leader() != FIRST:
         demo.call("zone.transferleader", 0, demo.zone.entries[FIRST].id)
         wait_until(lambda: demo.leader() == FIRST, "the leader")

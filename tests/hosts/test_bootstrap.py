@@ -84,10 +84,10 @@ def test_bootstrap_names_what_is_wrong_and_changes_nothing(installed_lab, machin
 def test_bootstrap_makes_a_zone_once(machines):
     first = machines[0]
     command = f"oned bootstrap {FLOATING} --dns-name Cloud.Example.org"
-    said = first.shell(f"echo alice:secret > /root/auth; ONE_AUTH=/root/auth {command}")
+    said = first.shell(f"echo alice:a-secret > /root/auth; ONE_AUTH=/root/auth {command}")
     print(said)
     assert f"https://{FLOATING}:2633/console/" in said
-    assert first.shell("cat /root/auth") == "alice:secret\n"
+    assert first.shell("cat /root/auth") == "alice:a-secret\n"
     assert first.shell("stat -c '%U %a' /etc/one/recovery.key") == "root 600\n"
     assert f"https://{FLOATING}:2633/RPC2" in first.shell("onezone show 0")
     before = first.shell(f"{SETTINGS}; systemctl show -P InvocationID opennebula")

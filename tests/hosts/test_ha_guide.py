@@ -168,7 +168,7 @@ class Administrator:
 
     def check_replication(self, host: str, user: str) -> None:
         self.wait_until_healthy()
-        self.run(host, f"oneuser create {user} secret")
+        self.run(host, f"oneuser create {user} a-secret")
         self.wait_for_users({user})
 
 
@@ -194,7 +194,7 @@ def admin(
             for host in HOSTS:
                 admin.set_server_id(host, -1)
         admin.as_root("fe1", "systemctl start opennebula")
-        admin.run("fe1", "oneuser create discarded secret")
+        admin.run("fe1", "oneuser create discarded a-secret")
         admin.start_first_server()
         for server_id in (1, 2):
             admin.add_server(HOSTS[server_id], server_id, overlooks_join=admin.user == "root")
@@ -234,7 +234,7 @@ def test_a_follower_is_recovered_from_a_backup(admin: Administrator) -> None:
     leader = admin.wait_until_healthy()
     follower = "fe2" if leader == "fe1" else "fe1"
     admin.as_root(follower, "systemctl stop opennebula")
-    admin.run(leader, "oneuser create missed secret")
+    admin.run(leader, "oneuser create missed a-secret")
     server_id, state = admin.servers(leader)[name_of(follower)]
     assert state == "error"
     admin.restore(follower, admin.send_backup(leader, follower))
@@ -247,7 +247,7 @@ def test_a_follower_is_recovered_from_a_backup(admin: Administrator) -> None:
 def test_a_disabled_zone_only_reads(admin: Administrator) -> None:
     admin.run("fe0", "onezone disable 0")
     assert "DISABLED" in admin.run("fe1", "onezone show 0")
-    assert "disabled" in admin.run("fe1", "! oneuser create dave secret")
+    assert "disabled" in admin.run("fe1", "! oneuser create dave a-secret")
     admin.run("fe0", "onezone enable 0")
     admin.check_replication("fe1", "dave")
 

@@ -79,7 +79,7 @@ def zone(installed_lab: InstalledLab, machines: dict[str, Computer]) -> dict[str
 def test_commands_of_the_page_leave_a_working_zone(zone: dict[str, Computer]) -> None:
     assert zone["server-2"].shell("ls /var/lib/one/one.db.replaced-*")
     assert "DEBUG_LEVEL = 3" in zone["server-1"].shell("cat /etc/one/oned.conf")
-    zone["server-0"].shell("oneuser create alice secret")
+    zone["server-0"].shell("oneuser create alice a-secret")
     for name in SERVERS:
         wait_until(lambda: "alice" in zone[name].shell("oneuser list"), f"{name} follows")  # noqa: B023
 
@@ -205,7 +205,7 @@ systemctl start opennebula
 def test_serversync_brings_the_database(zone: dict[str, Computer]) -> None:
     """It is one that Raft does not mend: its log is complete, and a row is gone."""
     there, here = zone["server-0"], zone["server-1"]
-    there.shell("oneuser create bob secret")
+    there.shell("oneuser create bob a-secret")
     wait_until(lambda: "bob" in here.shell("oneuser list"), "the server follows")
     here.shell(FORGET)
     wait_until(lambda: states(here) == WHOLE, "it takes part")

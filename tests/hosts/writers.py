@@ -22,7 +22,7 @@ for number in itertools.count():
     name = f"user-{os.getpid()}-{number}"
     server = xmlrpc.client.ServerProxy("http://10.3.3.2:2633/RPC2", Transport())
     try:
-        done, answer, *_ = server.one.user.allocate(session, name, "secret", "core")
+        done, answer, *_ = server.one.user.allocate(session, name, "a-secret", "core")
     except (OSError, http.client.HTTPException, xmlrpc.client.Error) as error:
         done, answer = False, error
     print(name if done else f"failed: {answer!r}", flush=True)

@@ -145,7 +145,7 @@ class Server:
         self.wait("image", self("image.allocate", f"NAME=a\n{IMAGE}", 1, False), "<STATE>1<")
         self("datastore.allocate", f"NAME=updated\n{DATASTORE}", -1)
         self("vm.allocate", VM, True)
-        self("user.allocate", "ann", "secret", "core", [])
+        self("user.allocate", "ann", "a-secret", "core", [])
 
     def wait(self, noun: str, oid: int, pattern: str) -> None:
         deadline = time.monotonic() + TIMEOUT_SECONDS

@@ -114,13 +114,18 @@ def test_a_federation_still_replicates(release, tmp_path):
         with master.client(Client) as west, slave.client(Client) as east:
             thawed.wait_until_converted(west)
             thawed.wait_until_converted(east, 100)
-            eventually(lambda: [] if east.ask("late:secret", "user.info", [-1]) else ["not copied"])
+            late = ("late:a-secret", "late:secret")  # Releases up to 0.7 took a shorter password.
+            eventually(
+                lambda: (
+                    [] if any(east.ask(it, "user.info", [-1]) for it in late) else ["not copied"]
+                )
+            )
             # The last user is newer than these answers.
             for client, role in ((west, "master"), (east, "slave")):
                 thawed.assert_answers(client, release, recorded[role])
-            new = (SESSION, "user.allocate", ["new", "secret", "core"])
+            new = (SESSION, "user.allocate", ["new", "a-secret", "core"])
             eventually(lambda: [] if east.ask(*new) else ["not forwarded"])
-            assert west.ask("new:secret", "user.info", [-1])
-            assert east.ask("new:secret", "user.info", [-1])
+            assert west.ask("new:a-secret", "user.info", [-1])
+            assert east.ask("new:a-secret", "user.info", [-1])
         for zone in (master, slave):
             thawed.assert_sound(zone)

@@ -4008,8 +4008,8 @@ spec:
                 maximum: 64
                 minimum: 1
                 type: integer
-                description: Characters that a new password needs; existing ones keep working. A change
-                  restarts the servers one by one.
+                description: 'Characters that a new password needs; existing ones keep working. Absent
+                  or lower: 8. A change restarts the servers one by one.'
               strictTokenExpiry:
                 type: boolean
                 description: 'Tokens that an expiring login token creates expire with it, and it cannot

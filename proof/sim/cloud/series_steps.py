@@ -67,7 +67,7 @@ class Steps:
 
     def set_up(self) -> None:
         calls: tuple[tuple[Any, ...], ...] = (
-            ("user.allocate", "bob", "secret", "core", []),
+            ("user.allocate", "bob", "a-secret", "core", []),
             ("user.quota", 2, "VM = [ VMS = -1, CPU = -1 ]"),
             ("vn.update", 0, UPDATES["use-fw"], 1),
             ("vn.add_ar", 0, "AR = [ TYPE = IP4, IP = 10.0.1.1, SIZE = 64 ]"),

@@ -47,7 +47,7 @@ class Users:
         self._judge = world.judge
         self._chance = world.chance("users")
         self._admin = SimCaller(world, SESSION)
-        self._alice = SimCaller(world, "alice:secret")
+        self._alice = SimCaller(world, "alice:a-secret")
         self._numbers = count()
 
     async def set_up(self) -> None:
@@ -94,7 +94,7 @@ class Users:
         await self._must("one.datastore.allocate", f"{driver}NAME = other\nTYPE = SYSTEM_DS", -1)
 
     async def _add_user(self) -> None:
-        uid = await self._must("one.user.allocate", "alice", "secret", "core", [])
+        uid = await self._must("one.user.allocate", "alice", "a-secret", "core", [])
         await self._must("one.user.quota", uid, "VM = [ VMS = 2, CPU = 6 ]")
 
     async def create(

@@ -27,5 +27,5 @@ onetemplate create --name one --cpu 0.1 --memory 64 --disk one --nic one --net_c
 onetemplate instantiate one --name one
 onebackupjob create --name one --description job --datastore vault --keep 2 --mode full
 {onecluster|onevdc|onegroup} create one
-oneuser create one secret
+oneuser create one a-secret
 file label LABEL=x

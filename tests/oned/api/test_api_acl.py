@@ -61,8 +61,8 @@ async def test_malformed_rules(one, database, rule, text):
 
 
 async def test_rules_are_oneadmins(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core")
+    alice = as_user("alice:a-secret")
     for call in (("acl.info",), ("acl.delrule", 0), ("acl.addrule", "1", "1", "1")):
         with pytest.raises(pyone.OneAuthorizationException) as error:
             await alice(*call)
@@ -70,8 +70,8 @@ async def test_rules_are_oneadmins(one, as_user):
 
 
 async def test_a_rule_counts_in_its_zone_only(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core")
+    alice = as_user("alice:a-secret")
     # #2 USER/* USE #7
     await one("acl.addrule", "100000002", "10400000000", "1", "100000007")
     with pytest.raises(pyone.OneAuthorizationException):

@@ -10,14 +10,14 @@ TYPE = 200
 
 @pytest.fixture
 async def alice(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
-    return as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core")
+    return as_user("alice:a-secret")
 
 
 @pytest.fixture
 async def bob(one, as_user):
-    await one("user.allocate", "bob", "secret", "core")
-    return as_user("bob:secret")
+    await one("user.allocate", "bob", "a-secret", "core")
+    return as_user("bob:a-secret")
 
 
 async def test_allocate_gives_ids_from_zero_and_takes_name_out_of_the_template(one):

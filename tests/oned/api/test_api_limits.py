@@ -152,8 +152,8 @@ async def test_documents_have_a_quota(database, config):
     quota = DocumentQuotaSettings(documents=2, size_mb=1)
     api = ApiServer(database, replace(config, document_quota=quota))
     await api.start()
-    admin, alice = Client(api.port, ONEADMIN), Client(api.port, "alice:pw")
-    await admin("user.allocate", "alice", "pw", "core")
+    admin, alice = Client(api.port, ONEADMIN), Client(api.port, "alice:password")
+    await admin("user.allocate", "alice", "password", "core")
     half = "x" * 600_000
     first = await alice("document.allocate", f'NAME="a" A="{half}"', TYPE)
     with pytest.raises(pyone.OneAuthorizationException, match="limit of 1 reached for SIZE quota"):

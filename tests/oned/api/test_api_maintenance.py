@@ -98,9 +98,9 @@ async def test_another_server_may_be_elected_meanwhile(one, zone):
 
 
 async def test_who_may_not_administer_the_zone_changes_no_leader(one, as_user, zone):
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     with pytest.raises(pyone.OneAuthorizationException, match=r"ADMIN ZONE \[0\]"):
-        await as_user("alice:secret")("zone.transferleader", 0, 1)
+        await as_user("alice:a-secret")("zone.transferleader", 0, 1)
     with pytest.raises(pyone.OneActionException, match="through the target zone endpoints"):
         await one("zone.transferleader", 5, 1)
     assert zone.state.role is Role.LEADER

@@ -30,18 +30,18 @@ async def test_a_new_zone_has_oneadmin_and_serveradmin(one):
 
 
 async def test_allocate_and_log_in(one, as_user):
-    number = await one("user.allocate", "alice", "se:cret", "")
+    number = await one("user.allocate", "alice", "se:cret!", "")
     assert number == 2
-    alice = await as_user("alice:se:cret")("user.info", -1)
+    alice = await as_user("alice:se:cret!")("user.info", -1)
     assert (alice.ID, alice.GID, alice.GNAME) == (2, 1, "users")
-    assert digest("se:cret") == (await one("user.info", 2)).PASSWORD
+    assert digest("se:cret!") == (await one("user.info", 2)).PASSWORD
     assert (await one("group.info", 1)).USERS.ID == [2]
 
 
 async def test_allocate_into_groups(one):
     await one("group.allocate", "a")
     await one("group.allocate", "b")
-    await one("user.allocate", "alice", "secret", "core", [101, 100])
+    await one("user.allocate", "alice", "a-secret", "core", [101, 100])
     alice = await one("user.info", 2)
     assert (alice.GID, alice.GNAME, alice.GROUPS.ID) == (101, "b", [100, 101])
     for group in (100, 101):
@@ -51,12 +51,13 @@ async def test_allocate_into_groups(one):
 @pytest.mark.parametrize(
     ("name", "password", "text"),
     [
-        ("oneadmin", "x", "NAME is already taken by USER 0."),
-        ("a b", "x", "Invalid NAME, char ' ' is not allowed."),
-        ("a:b", "x", "Invalid NAME, char ':' is not allowed."),
-        ("", "x", "Invalid NAME, it cannot be empty."),
+        ("oneadmin", "a-secret", "NAME is already taken by USER 0."),
+        ("a b", "a-secret", "Invalid NAME, char ' ' is not allowed."),
+        ("a:b", "a-secret", "Invalid NAME, char ':' is not allowed."),
+        ("", "a-secret", "Invalid NAME, it cannot be empty."),
         ("alice", "", "Invalid password, it cannot be empty."),
-        ("alice", " ab", "Invalid password, it cannot begin or end with a space."),
+        ("alice", "7 chars", "Invalid password, min length is 8 chars."),
+        ("alice", " a-secret", "Invalid password, it cannot begin or end with a space."),
     ],
 )
 async def test_allocate_refuses_bad_names_and_passwords(one, database, name, password, text):
@@ -67,9 +68,9 @@ async def test_allocate_refuses_bad_names_and_passwords(one, database, name, pas
 
 
 async def test_allocate_is_oneadmins_right(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     with pytest.raises(pyone.OneAuthorizationException) as error:
-        await as_user("alice:secret")("user.allocate", "bob", "secret", "core")
+        await as_user("alice:a-secret")("user.allocate", "bob", "a-secret", "core")
     assert str(error.value) == (
         "[one.user.allocate] User [2] : Not authorized to perform CREATE USER."
     )
@@ -77,26 +78,26 @@ async def test_allocate_is_oneadmins_right(one, as_user):
 
 async def test_allocate_into_an_unknown_group(one):
     with pytest.raises(pyone.OneNoExistsException, match=r"Error getting group \[77\]\."):
-        await one("user.allocate", "alice", "secret", "core", [77])
+        await one("user.allocate", "alice", "a-secret", "core", [77])
 
 
-@pytest.mark.parametrize("session", ["alice:wrong", "nobody:secret", "alice", "", "alice:"])
+@pytest.mark.parametrize("session", ["alice:wrong", "nobody:a-secret", "alice", "", "alice:"])
 async def test_a_bad_session_is_refused(one, as_user, session):
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     with pytest.raises(pyone.OneAuthenticationException) as error:
         await as_user(session)("user.info", -1)
     assert str(error.value) == ("[one.user.info] User couldn't be authenticated, aborting call.")
 
 
 async def test_a_new_password_ends_old_sessions_and_tokens(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core")
+    alice = as_user("alice:a-secret")
     token = await alice("user.login", "alice", "", 3600)
-    assert await alice("user.passwd", 2, "better") == 2
-    for session in ("alice:secret", f"alice:{token}"):
+    assert await alice("user.passwd", 2, "better-word") == 2
+    for session in ("alice:a-secret", f"alice:{token}"):
         with pytest.raises(pyone.OneAuthenticationException):
             await as_user(session)("user.info", -1)
-    assert (await as_user("alice:better")("user.info", -1)).ID == 2
+    assert (await as_user("alice:better-word")("user.info", -1)).ID == 2
 
 
 async def test_passwords_of_external_drivers_are_kept_as_given(one, as_user):
@@ -108,44 +109,44 @@ async def test_passwords_of_external_drivers_are_kept_as_given(one, as_user):
     assert (await as_user(f"web:{token}")("user.info", -1)).ID == 2
     with pytest.raises(pyone.OneAuthorizationException, match="restricted to one group"):
         await as_user(f"web:{token}")("user.passwd", 2, "new")
-    await one("user.chauth", 2, "core", "secret")
-    assert (await as_user("web:secret")("user.info", -1)).AUTH_DRIVER == "core"
+    await one("user.chauth", 2, "core", "a-secret")
+    assert (await as_user("web:a-secret")("user.info", -1)).AUTH_DRIVER == "core"
 
 
 async def test_a_disabled_user_is_refused(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
-    await as_user("alice:secret")("user.info", -1)
+    await one("user.allocate", "alice", "a-secret", "core")
+    await as_user("alice:a-secret")("user.info", -1)
     await one("user.enable", 2, False)
     with pytest.raises(pyone.OneAuthenticationException):
-        await as_user("alice:secret")("user.info", -1)
+        await as_user("alice:a-secret")("user.info", -1)
     await one("user.enable", 2, True)
-    await as_user("alice:secret")("user.info", -1)
+    await as_user("alice:a-secret")("user.info", -1)
     with pytest.raises(pyone.OneActionException, match="Cannot enable/disable oneadmin user"):
         await one("user.enable", 0, False)
 
 
 async def test_login_tokens(one, as_user, server):
-    await one("user.allocate", "alice", "secret", "core")
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core")
+    alice = as_user("alice:a-secret")
     token = await alice("user.login", "alice", "", 100)
     assert len(token) == 64
-    assert await alice("user.login", "alice", "mine", -1) == "mine"
+    assert await alice("user.login", "alice", "mine-word", -1) == "mine-word"
     shown = (await alice("user.info", -1)).LOGIN_TOKEN
-    assert [(item.TOKEN, item.EGID) for item in shown] == [(token, -1), ("mine", -1)]
-    for secret in (token, "mine"):
+    assert [(item.TOKEN, item.EGID) for item in shown] == [(token, -1), ("mine-word", -1)]
+    for secret in (token, "mine-word"):
         await as_user(f"alice:{secret}")("user.info", -1)
 
     server.internals.services.authenticator._clock = lambda: shown[0].EXPIRATION_TIME + 1
     with pytest.raises(pyone.OneAuthenticationException):
         await as_user(f"alice:{token}")("user.info", -1)
-    await as_user("alice:mine")("user.info", -1)
+    await as_user("alice:mine-word")("user.info", -1)
 
-    assert await alice("user.login", "alice", "mine", 0) == "mine"
+    assert await alice("user.login", "alice", "mine-word", 0) == "mine-word"
     with pytest.raises(pyone.OneApiException, match="Could not find token"):
-        await alice("user.login", "alice", "mine", 0)
+        await alice("user.login", "alice", "mine-word", 0)
     assert await alice("user.login", "alice", "", 0) == " "
     with pytest.raises(pyone.OneAuthenticationException):
-        await as_user("alice:mine")("user.info", -1)
+        await as_user("alice:mine-word")("user.info", -1)
     with pytest.raises(pyone.OneApiException, match="Wrong valid period for token"):
         await alice("user.login", "alice", "", -2)
     with pytest.raises(pyone.OneNoExistsException):
@@ -163,8 +164,8 @@ async def test_ten_tokens_are_the_limit(one):
 
 async def test_a_token_can_be_limited_to_a_group(one, as_user):
     await one("group.allocate", "lab")
-    await one("user.allocate", "alice", "secret", "core", [1, 100])
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core", [1, 100])
+    alice = as_user("alice:a-secret")
     token = await alice("user.login", "alice", "", 100, 100)
     limited = as_user(f"alice:{token}")
 
@@ -181,7 +182,7 @@ async def test_a_token_can_be_limited_to_a_group(one, as_user):
 
 
 async def test_a_service_acts_for_a_user(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     stored = (await one("user.info", 1)).PASSWORD
     assert stored == digest("service-secret")
 
@@ -205,7 +206,7 @@ async def test_a_service_acts_for_a_user(one, as_user):
 
 async def test_the_token_of_a_service_itself_acts_for_any_user(one, as_user):
     """FireEdge reads the user and the VM with it before it opens a console."""
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     stored = (await one("user.info", 1)).PASSWORD
     token = seal_cipher_token(stored, "serveradmin:serveradmin", 2_000_000_000)
     alice = as_user(f"serveradmin:alice:{token}")
@@ -218,8 +219,8 @@ async def test_the_token_of_a_service_itself_acts_for_any_user(one, as_user):
 
 
 async def test_users_see_and_change_themselves_only(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core")
+    alice = as_user("alice:a-secret")
     assert [user.ID for user in (await alice("userpool.info")).USER] == [2]
     with pytest.raises(pyone.OneAuthorizationException, match=r"USE USER \[0\]"):
         await alice("user.info", 0)
@@ -231,8 +232,8 @@ async def test_users_see_and_change_themselves_only(one, as_user):
 
 
 async def test_restricted_attributes_are_oneadmins(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core")
+    alice = as_user("alice:a-secret")
     for append, text in ((0, "Tried to change restricted"), (1, "includes a restricted")):
         with pytest.raises(pyone.OneInternalException, match=text):
             await alice("user.update", 2, 'VM_ADMIN_OPERATIONS="migrate"', append)
@@ -243,7 +244,7 @@ async def test_restricted_attributes_are_oneadmins(one, as_user):
 
 
 async def test_delete_leaves_no_trace(one, as_user, database):
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     await one("user.quota", 2, 'VM=[VMS="5"]')
     await one("group.addadmin", 1, 2)
     assert len((await one("acl.info")).ACL) == 10
@@ -253,16 +254,16 @@ async def test_delete_leaves_no_trace(one, as_user, database):
     assert len((await one("acl.info")).ACL) == 6
     assert database.rows("SELECT * FROM user_quotas") == []
     with pytest.raises(pyone.OneAuthenticationException):
-        await as_user("alice:secret")("user.info", -1)
+        await as_user("alice:a-secret")("user.info", -1)
     with pytest.raises(pyone.OneActionException) as error:
         await one("user.delete", 0)
     assert str(error.value) == ("[one.user.delete] Cannot delete user. oneadmin cannot be deleted.")
-    assert await one("user.allocate", "alice", "secret", "core") == 3
+    assert await one("user.allocate", "alice", "a-secret", "core") == 3
 
 
 async def test_group_membership(one):
     await one("group.allocate", "lab")
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     await one("user.addgroup", 2, 100)
     with pytest.raises(pyone.OneActionException, match="User is already in this group"):
         await one("user.addgroup", 2, 100)
@@ -296,8 +297,8 @@ async def test_groups(one, as_user):
     await one("group.update", 100, 'A="1"', 0)
     assert (await one("group.info", 100)).TEMPLATE["A"] == "1"
     assert [group.ID for group in (await one("grouppool.info")).GROUP] == [100, 1, 0]
-    await one("user.allocate", "alice", "secret", "core", [100])
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core", [100])
+    alice = as_user("alice:a-secret")
     assert (await alice("group.info", -1)).ID == 100
     assert [group.ID for group in (await alice("grouppool.info")).GROUP] == [100]
     with pytest.raises(pyone.OneAuthorizationException, match=r"ADMIN GROUP \[100\]"):
@@ -314,16 +315,16 @@ async def test_groups(one, as_user):
 
 async def test_a_group_administrator_manages_the_groups_users(one, as_user):
     await one("group.allocate", "lab")
-    await one("user.allocate", "boss", "secret", "core", [100])
-    await one("user.allocate", "alice", "secret", "core", [100])
-    boss = as_user("boss:secret")
+    await one("user.allocate", "boss", "a-secret", "core", [100])
+    await one("user.allocate", "alice", "a-secret", "core", [100])
+    boss = as_user("boss:a-secret")
     with pytest.raises(pyone.OneAuthorizationException):
         await boss("user.info", 3)
     await one("group.addadmin", 100, 2)
     assert (await one("group.info", 100)).ADMINS.ID == [2]
     assert (await boss("user.info", 3)).NAME == "alice"
     assert [user.ID for user in (await boss("userpool.info")).USER] == [3, 2]
-    await boss("user.passwd", 3, "reset")
+    await boss("user.passwd", 3, "reset-word")
     strings = [rule.STRING for rule in (await one("acl.info")).ACL][:4]
     assert strings == [
         "#2 USER/@100 USE+MANAGE+ADMIN+CREATE *",
@@ -344,7 +345,7 @@ async def test_a_group_administrator_manages_the_groups_users(one, as_user):
 async def test_an_administrator_of_two_groups_keeps_what_both_give(one):
     for name in ("a", "b"):
         await one("group.allocate", name)
-    await one("user.allocate", "boss", "secret", "core", [100, 101])
+    await one("user.allocate", "boss", "a-secret", "core", [100, 101])
     await one("group.addadmin", 100, 2)
     await one("group.addadmin", 101, 2)
     await one("group.deladmin", 100, 2)
@@ -356,7 +357,7 @@ async def test_an_administrator_of_two_groups_keeps_what_both_give(one):
 
 
 async def test_quotas_are_kept_and_checked(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     await one("user.quota", 2, 'VM=[VMS="5", MEMORY="1024"] DATASTORE=[ID="1", SIZE="10"]')
     alice = await one("user.info", 2)
     (quota,) = alice.VM_QUOTA.VM
@@ -372,7 +373,7 @@ async def test_quotas_are_kept_and_checked(one, as_user):
     await one("group.quota", 1, 'VM=[VMS="7"]')
     assert str((await one("group.info", 1)).VM_QUOTA.VM[0].VMS) == "7"
     with pytest.raises(pyone.OneAuthorizationException, match="oneadmin group"):
-        await as_user("alice:secret")("userquota.update", 'VM=[VMS="1"]')
+        await as_user("alice:a-secret")("userquota.update", 'VM=[VMS="1"]')
 
 
 async def test_lists_show_quotas_and_vlan_rules(one):
@@ -399,16 +400,16 @@ async def test_default_quotas(one):
 
 async def test_what_signs_the_tokens_of_machines_is_for_their_user_alone(one, as_user):
     """FireEdge lets nobody in whose template is empty: every new user has a TOKEN_PASSWORD."""
-    alice = await one("user.allocate", "alice", "secret", "core")
-    auditor = await one("user.allocate", "auditor", "secret", "core")
+    alice = await one("user.allocate", "alice", "a-secret", "core")
+    auditor = await one("user.allocate", "auditor", "a-secret", "core")
     await one("acl.addrule", f"{1 << 32 | auditor:x}", "10400000000", "1")
     # Text that looks like the beginning of the element: nothing up to its end may go with it.
     note = "<TOKEN_PASSWORD><![CDATA["
     await one("user.update", alice, f"<TEMPLATE><NOTE>{escape(note)}</NOTE></TEMPLATE>", 1)
 
-    own = (await as_user("alice:secret")("user.info", -1)).TEMPLATE["TOKEN_PASSWORD"]
+    own = (await as_user("alice:a-secret")("user.info", -1)).TEMPLATE["TOKEN_PASSWORD"]
     assert len(own) == 64
     known = {user.NAME: dict(user.TEMPLATE) for user in (await one("userpool.info")).USER}
     assert known["alice"]["TOKEN_PASSWORD"] == own != known["auditor"]["TOKEN_PASSWORD"]
-    seen = {user.ID: user for user in (await as_user("auditor:secret")("userpool.info")).USER}
+    seen = {user.ID: user for user in (await as_user("auditor:a-secret")("userpool.info")).USER}
     assert dict(seen[alice].TEMPLATE) == {"NOTE": note}

@@ -30,8 +30,8 @@ async def test_system_version_and_config(one, as_user):
     configuration = await one("system.config")
     assert configuration.DB.BACKEND == "sqlite"
     assert len(configuration.VM_MAD) == 3  # the default of what this server does not use itself
-    await one("user.allocate", "alice", "secret", "core")
-    masked = await as_user("alice:secret")("system.config")
+    await one("user.allocate", "alice", "a-secret", "core")
+    masked = await as_user("alice:a-secret")("system.config")
     assert (masked.DB.BACKEND, masked.DB.PASSWD, masked.DB.PORT) == ("***", "***", 0)
 
 
@@ -45,9 +45,9 @@ async def test_only_administrators_read_serveradmins_password(server, one, as_us
     password, hashed = await credentials()
     assert hashlib.sha256(password.encode()).hexdigest() == hashed
     assert hashed == (await one("user.info", 1)).PASSWORD
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
     with pytest.raises(pyone.OneAuthorizationException, match="ADMIN USER"):
-        await as_user("alice:secret")("serveradmin.info")
+        await as_user("alice:a-secret")("serveradmin.info")
     await one("user.passwd", 1, "f" * 64)
     assert await credentials() == ("", "f" * 64)
 
@@ -186,13 +186,13 @@ async def test_a_disabled_zone_refuses_changes(one, as_user):
     await one("zone.enable", 0, False)
     assert (await one("zone.info", 0)).STATE == 1
     with pytest.raises(pyone.OneInternalException) as error:
-        await one("user.allocate", "alice", "secret", "core")
+        await one("user.allocate", "alice", "a-secret", "core")
     assert str(error.value) == "[one.user.allocate] Cannot process request, zone disabled"
     assert await one("system.version") == "7.4.0"
     with pytest.raises(pyone.OneInternalException, match="zone disabled"):
         await one("acl.info")
     await one("zone.enable", 0, True)
-    await one("user.allocate", "alice", "secret", "core")
+    await one("user.allocate", "alice", "a-secret", "core")
 
 
 async def test_update_keeps_servers_and_an_endpoint(one):
@@ -231,8 +231,8 @@ async def test_zones_are_created_at_the_master_only(one):
 
 
 async def test_users_see_zones_but_not_raft(one, as_user):
-    await one("user.allocate", "alice", "secret", "core")
-    alice = as_user("alice:secret")
+    await one("user.allocate", "alice", "a-secret", "core")
+    alice = as_user("alice:a-secret")
     assert (await alice("zone.info", 0)).NAME == "OpenNebula"
     assert [zone.ID for zone in (await alice("zonepool.info")).ZONE] == [0]
     with pytest.raises(pyone.OneAuthorizationException, match=r"ADMIN ZONE \[0\]"):

@@ -85,7 +85,7 @@ async def test_what_looks_secret_is_only_named(trail, attribute):
 
 
 async def test_a_new_password_is_named_and_a_converted_one_is_not(trail, database):
-    assert (await change_by(trail, "user.passwd", 2, "another"))["changed"] == ["password"]
+    assert (await change_by(trail, "user.passwd", 2, "another-word"))["changed"] == ["password"]
     user = User.load(database, 2)
     before = user.row()
     digest = user.password
@@ -156,7 +156,7 @@ async def test_the_command_says_who_made_an_administrator(trail, typed):
     await trail.call("user.addgroup", 2, 0, who=BOB)
     for uid in (2, 3):
         await trail.call("user.delete", uid)
-    await trail.call("user.allocate", "ann", "another", "core", [])
+    await trail.call("user.allocate", "ann", "another-word", "core", [])
     await trail.call("user.update", 4, 'NOTE="a\n\x9b"', 1)
     promotion = (
         "Z bob (3): one.user.addgroup\n"

@@ -37,7 +37,7 @@ VALUES = {
     **dict.fromkeys(("host_id", "datastore_id", "vnet_id"), (-10,)),
     **dict.fromkeys(("driver", "auth_driver"), ("core", "core", "core", "public")),
     "zone_id": [0],
-    "password": ["hush-1", "hush-2"],
+    "password": ["hush-one", "hush-two"],
     "token": [""],
     "valid_period": [600],
     "egid": [-1],
@@ -135,7 +135,7 @@ def random_call(rng, database, method):
         account = directory_users.Account(f"entry{rng.randrange(2)}", "uid=x", gids, roles)
         return SERVER, [msgspec.json.encode(account).decode()]
     if method is admin_reset.RESET:
-        return SERVER, ["zone-0", "oneadmin", "hush-3", rng.random() < 0.5]
+        return SERVER, ["zone-0", "oneadmin", "hush-three", rng.random() < 0.5]
     if method is SUSPEND:
         return SERVER, [user.oid, user.name]
     administrator = replace(SERVER, via="api" if method.name == "one.user.login" else "console")

@@ -143,17 +143,17 @@ async def test_nobody_else_is_let_in(server, database, session, header):
 
 
 async def test_a_user_gets_none_and_one_of_the_group_oneadmin_does(server, one, database):
-    user = await one("user.allocate", "user", "secret", "core", [USERS])
-    status, _, body = await asyncio.to_thread(ask, server, "user:secret")
+    user = await one("user.allocate", "user", "a-secret", "core", [USERS])
+    status, _, body = await asyncio.to_thread(ask, server, "user:a-secret")
     assert (status, database.taken) == (403, 0)
     assert len(body) < 100
     await one("user.chgrp", user, 0)
-    status, _, body = await asyncio.to_thread(ask, server, "user:secret")
+    status, _, body = await asyncio.to_thread(ask, server, "user:a-secret")
     assert (status, len(body)) == (200, SIZE)
 
 
 async def test_a_session_with_the_rights_of_one_group_gets_none(server, one, database):
-    user = await one("user.allocate", "user", "secret", "core", [0])
+    user = await one("user.allocate", "user", "a-secret", "core", [0])
     await one("user.addgroup", user, USERS)
     token = await one("user.login", "user", "", -1, USERS)
     status, _, _ = await asyncio.to_thread(ask, server, f"user:{token}")

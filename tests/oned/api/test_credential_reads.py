@@ -14,11 +14,11 @@ from tests.oned.api.audit_trail import ADMIN, ANN, logged, trail  # noqa: F401
 
 @pytest.mark.parametrize("call", [("user.info", 1), ("user.info", 2), ("userpool.info",)])
 async def test_polling_leaves_one_record_for_each_reader_and_secret(trail, logged, call):
-    await trail.call("user.allocate", "eve", "secret", "core", [0])
+    await trail.call("user.allocate", "eve", "a-secret", "core", [0])
 
     async def readers():
         logged()
-        for who in (ADMIN, "eve:secret") * 2:
+        for who in (ADMIN, "eve:a-secret") * 2:
             await trail.call(*call, who=who)
         return [(record["user"], record["call"]) for record in logged()]
 
@@ -49,7 +49,7 @@ async def test_a_token_can_delete_longer_lived_tokens_but_not_read_them(trail, l
     name = login.partition(":")[0]
     minute, hour, day, endless, chosen = [
         await trail.call("user.login", name, text, seconds, who=login)
-        for text, seconds in (("", 60), ("", 3600), ("", 86400), ("", -1), ("<mine>", -1))
+        for text, seconds in (("", 60), ("", 3600), ("", 86400), ("", -1), ("<my own>", -1))
     ]
 
     async def seen(who, *call):

@@ -46,10 +46,10 @@ def decode(body):
 async def test_a_follower_forwards_writes_with_the_callers_session(zone):
     (_, leader), (follower, followers_database) = zone
     one = Client(follower.port, ONEADMIN)
-    assert await one("user.allocate", "alice", "secret", "core") == 2
+    assert await one("user.allocate", "alice", "a-secret", "core") == 2
     assert (leader.applied, followers_database.applied) == (1, 0)
     with pytest.raises(pyone.OneInternalException, match="NAME is already taken by USER 2"):
-        await one("user.allocate", "alice", "secret", "core")
+        await one("user.allocate", "alice", "a-secret", "core")
     assert await one("system.version") == "7.4.0"
 
 
@@ -217,7 +217,7 @@ async def test_calls_on_one_object_do_not_overwrite_each_other(one, database):
 
 async def test_names_and_ids_are_given_once_under_concurrency(one, database):
     results = await asyncio.gather(
-        *[one("user.allocate", "alice", "secret", "core") for _ in range(8)],
+        *[one("user.allocate", "alice", "a-secret", "core") for _ in range(8)],
         return_exceptions=True,
     )
     assert sorted(r for r in results if isinstance(r, int)) == [2]
@@ -324,10 +324,10 @@ async def test_secrets_stay_out_of_the_log(database, config, capsys):
     api = ApiServer(database, noisy)
     await api.start()
     one = Client(api.port, ONEADMIN)
-    await one("user.allocate", "alice", "hush1", "core")
-    await one("user.passwd", 2, "hush2")
-    await one("user.chauth", 2, "core", "hush3")
-    token = await one("user.login", "oneadmin", "hush4", 60)
+    await one("user.allocate", "alice", "hush1-word", "core")
+    await one("user.passwd", 2, "hush2-word")
+    await one("user.chauth", 2, "core", "hush3-word")
+    token = await one("user.login", "oneadmin", "hush4-word", 60)
     with pytest.raises(pyone.OneAuthenticationException):
         await Client(api.port, "alice:hush5")("user.info", -1)
     await api.stop()
@@ -336,7 +336,7 @@ async def test_secrets_stay_out_of_the_log(database, config, capsys):
     assert "alice" in text
     assert "hush" not in text
     assert "opennebula" not in text
-    assert token == "hush4"
+    assert token == "hush4-word"
 
 
 async def test_an_unexpected_error_is_answered_without_details(one, database, monkeypatch):

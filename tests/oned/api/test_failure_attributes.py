@@ -8,7 +8,7 @@ import aiohttp
 from oned.model.calls.replies import ATTRIBUTE_HEADER, REASON_HEADER
 from tests.oned.api.conftest import ONEADMIN
 
-ALICE = "alice:secret"
+ALICE = "alice:a-secret"
 VM, DISK = "CPU=1 MEMORY=64", "DISK=[TYPE=fs, SIZE=1]"
 NETWORK = "VN_MAD=dummy BRIDGE=b AR=[TYPE=IP4, IP=10.0.0.1, SIZE=1]"
 LEASE, ALIAS = "NIC=[NETWORK_ID=0]", "NIC_ALIAS=[NETWORK_ID=0, PARENT=none]"
@@ -21,9 +21,9 @@ CASES = [
     (ONEADMIN, "cluster.allocate", ("default",), "name"),
     (ONEADMIN, "cluster.addvnet", (0, 9), "vnet_id"),
     (ONEADMIN, "cluster.addvnet", (9, 0), "id"),
-    (ONEADMIN, "user.allocate", ("alice", "x", "core", []), "username"),
-    (ONEADMIN, "user.allocate", ("bob", "ab ", "core", []), "password"),
-    (ONEADMIN, "user.allocate", ("bob", "x", "core", [9]), "group_ids"),
+    (ONEADMIN, "user.allocate", ("alice", "a-secret", "core", []), "username"),
+    (ONEADMIN, "user.allocate", ("bob", "a-secret ", "core", []), "password"),
+    (ONEADMIN, "user.allocate", ("bob", "a-secret", "core", [9]), "group_ids"),
     (ONEADMIN, "user.quota", (2, "VM=[CPU=much]"), "VM/CPU"),
     (ONEADMIN, "user.quota", (2, "VM=["), "quota_template"),
     (ONEADMIN, "vn.allocate", (f"NAME=lan {NETWORK}", -1), "NAME"),
@@ -69,7 +69,7 @@ async def refusal(server, session, method, parameters):
 
 
 async def test_a_refusal_names_what_the_caller_gave(server, one):
-    await one("user.allocate", "alice", "secret", "core", [1])
+    await one("user.allocate", "alice", "a-secret", "core", [1])
     await one("user.quota", 2, "VM=[MEMORY=256] NETWORK=[ID=0, LEASES=0]")
     await one("vn.allocate", f"NAME=lan {NETWORK}", -1)
     await one("vm.allocate", VM, False)

@@ -164,8 +164,8 @@ async def test_what_a_stale_server_may_lack_is_transient(url, database, monkeypa
 async def test_a_password_that_changes_while_a_follower_catches_up_is_refused(
     url, database, one, monkeypatch
 ):
-    uid = await one("user.allocate", "alice", "secret", "core", [])
-    read = call("one.user.info", -1, session="alice:secret")
+    uid = await one("user.allocate", "alice", "a-secret", "core", [])
+    read = call("one.user.info", -1, session="alice:a-secret")
     assert await stated(url, read) == (None, None)
 
     async def catch_up():

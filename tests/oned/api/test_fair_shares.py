@@ -22,8 +22,8 @@ from oned.transactions.throttle import BULK, Throttle
 @pytest.fixture
 async def users(one, as_user):
     for name in ("alice", "bob"):
-        await one("user.allocate", name, "pw", "core")
-    return as_user("alice:pw"), as_user("bob:pw")
+        await one("user.allocate", name, "password", "core")
+    return as_user("alice:password"), as_user("bob:password")
 
 
 @pytest.fixture
@@ -36,7 +36,7 @@ async def test_calls_in_progress_are_limited_for_each_user(users, as_user, datab
     alice, bob = users
     proposed, outcome = asyncio.Event(), asyncio.Future()
     database.propose = lambda *_, **__: proposed.set() or outcome
-    write = asyncio.create_task(as_user("alice:pw")("document.allocate", "A=1", 1))
+    write = asyncio.create_task(as_user("alice:password")("document.allocate", "A=1", 1))
     await proposed.wait()
     with pytest.raises(pyone.OneInternalException, match="calls in progress"):
         await alice("user.info", -1)

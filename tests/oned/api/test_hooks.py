@@ -111,16 +111,16 @@ async def test_events_have_no_secrets(one, server, database, tmp_path):
         await one("vm.allocate", VM + "CONTEXT=[PASSWORD=hunter2", True)
     with pytest.raises(pyone.OneException):
         await one("image.allocate", 'PATH="http://a:hunter2@127.0.0.1/a?key=hunter2"', 99, True)
-    user = await one("user.info", await one("user.allocate", "alice", "hunter2", "core", []))
+    user = await one("user.info", await one("user.allocate", "alice", "hunter2-word", "core", []))
     token = await one("user.login", "oneadmin", "", 60, -1)
     events = [etree.tostring(each).decode() for each in queued(database)]
     assert len(events) == 6
-    for secret in ("hunter2", "opennebula", token, user.PASSWORD):
+    for secret in ("hunter2-word", "opennebula", token, user.PASSWORD):
         assert secret not in "".join(events)
 
 
 async def test_events_have_no_second_factor(one, database):
-    uid = await one("user.allocate", "alice", "secret", "core", [])
+    uid = await one("user.allocate", "alice", "a-secret", "core", [])
     for method in ("update", "delete"):
         await on_call(one, f"one.user.{method}")
     await one("user.update", uid, "fireedge=[two_factor_auth_secret=MFRGGZDFMZTWQ2LK]", 1)
@@ -221,10 +221,10 @@ async def test_an_update_changes_the_trigger(one, database):
 
 async def test_no_rule_opens_hooks_to_a_user(one, as_user):
     await on_state(one, "RESOURCE=VM ON=RUNNING")
-    await one("user.allocate", "alice", "secret", "core", [])
+    await one("user.allocate", "alice", "a-secret", "core", [])
     with pytest.raises(pyone.OneException, match=r"wrong \[resource\] type"):
         await one("acl.addrule", f"{ALL:x}", f"{int(ObjectType.HOOK | ObjectType.VM) | ALL:x}", "f")
-    alice = as_user("alice:secret")
+    alice = as_user("alice:a-secret")
     assert not (await alice("hookpool.info")).HOOK
     with pytest.raises(pyone.OneAuthorizationException):
         await on_call(alice, "one.vm.action")

@@ -19,8 +19,8 @@ async def tenants(one, as_user):
     for number in range(4):
         await one("vn.allocate", f"NAME=n{number} VN_MAD=fw BRIDGE=br0 {RANGE.format(number)}", -1)
     for number in range(6):
-        await one("user.allocate", f"u{number}", "pw", "core")
-    return [as_user(f"u{number}:pw") for number in range(6)]
+        await one("user.allocate", f"u{number}", "password", "core")
+    return [as_user(f"u{number}:password") for number in range(6)]
 
 
 async def test_only_one_of_concurrent_calls_gets_a_range(tenants, monkeypatch):

@@ -55,8 +55,8 @@ async def test_calls_run_in_order_and_each_has_its_own_result(server):
 
 
 async def test_each_call_has_its_own_session(server, one):
-    await one("user.allocate", "alice", "secret", "core", [])
-    sessions = (ONEADMIN, "oneadmin:wrong", "alice:secret", ONEADMIN)
+    await one("user.allocate", "alice", "a-secret", "core", [])
+    sessions = (ONEADMIN, "oneadmin:wrong", "alice:a-secret", ONEADMIN)
     results = await send(server, [call("user.info", 0, session=it) for it in sessions])
     assert [answer[2] for [answer] in results] == [0, 0x100, 0x200, 0]
 

@@ -100,16 +100,16 @@ async def test_the_token_opens_nothing_else(one, guest, guest_of):
     ],
 )
 async def test_a_token_is_revoked(one, as_user, guest_of, change):
-    await one("user.allocate", "ann", "secret", "", [])
-    guest = await guest_of(await as_user("ann:secret")("vm.allocate", VM, True))
+    await one("user.allocate", "ann", "a-secret", "", [])
+    guest = await guest_of(await as_user("ann:a-secret")("vm.allocate", VM, True))
     assert await guest("PUT", "/vm", "READY=YES") == 200
     await one(*change)
     assert await guest("GET", "/vm") == 401
 
 
 async def test_a_denial_suspends_a_token(one, as_user, guest_of, database):
-    await one("user.allocate", "ann", "secret", "", [])
-    guest = await guest_of(await as_user("ann:secret")("vm.allocate", VM, True))
+    await one("user.allocate", "ann", "a-secret", "", [])
+    guest = await guest_of(await as_user("ann:a-secret")("vm.allocate", VM, True))
     database.apply(Change((DENIALS.insert(Denial(2, ACCOUNT, "ann", "a" + "0" * 16, 0)),)))
     assert await guest("GET", "/vm") == 401
     await one("user.enable", 2, True)
@@ -117,8 +117,8 @@ async def test_a_denial_suspends_a_token(one, as_user, guest_of, database):
 
 
 async def test_a_new_owner_signs_a_new_token(one, as_user, guest_of):
-    await one("user.allocate", "ann", "secret", "", [])
-    await as_user("ann:secret")("vm.allocate", VM, True)
+    await one("user.allocate", "ann", "a-secret", "", [])
+    await as_user("ann:a-secret")("vm.allocate", VM, True)
     await one("vm.chown", 0, 0, 0)
     await one("vm.updateconf", 0, "CONTEXT=[A=1]", 1)
     guest = await guest_of(0)

@@ -19,10 +19,10 @@ def store(database, model, oid, attributes):
 
 @pytest.mark.parametrize("size", [400_000, 3_000_000])
 async def test_a_large_user(one, as_user, database, size):
-    uid = await one("user.allocate", "alice", "pw", "core")
+    uid = await one("user.allocate", "alice", "password", "core")
     store(database, User, uid, {"OLD": "x" * size})
-    await one("user.passwd", uid, "new")
-    await as_user("alice:new")("user.update", uid, "A=1", 1)
+    await one("user.passwd", uid, "new-word")
+    await as_user("alice:new-word")("user.update", uid, "A=1", 1)
     await one("user.chgrp", uid, await one("group.allocate", "lab"))
     await one("user.enable", uid, False)
     user = User.load(database, uid)

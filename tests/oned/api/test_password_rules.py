@@ -37,6 +37,7 @@ async def test_every_way_to_set_a_password_checks_it(trail, password, reason):
 
 async def test_the_minimum_applies_to_chosen_tokens_but_not_to_other_drivers(trail):
     assert "12" in await trail.call("user.login", "ann", "1", -1, who=ANN, succeeds=False)
+    assert "12" in await trail.call("user.allocate", "s", "k", "server_cipher", [], succeeds=False)
     await trail.call("user.allocate", "eve", "", "ldap", [])
     await trail.call("user.allocate", "joe", "issuer #subject", "oidc", [], succeeds=False)
 

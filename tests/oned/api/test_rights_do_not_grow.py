@@ -148,7 +148,7 @@ async def found_world() -> bytes:
     groups = {"boss": (100,), "alice": (100,), "carol": (100, 101), "dave": (100,)}
     groups |= {"olga": (100, 0)}
     ids = {
-        name: await admin("one.user.allocate", name, f"pw-{name}", "", groups.get(name, (1,)))
+        name: await admin("one.user.allocate", name, f"password-{name}", "", groups.get(name, (1,)))
         for name in USERS
     }
     await admin("one.group.addadmin", 100, ids["boss"])
@@ -169,7 +169,7 @@ async def found_world() -> bytes:
     assert await admin("one.document.allocate", "NAME=alices", 1) == 3
     await admin("one.document.chown", 3, ids["alice"], 100)
     for name in ids:
-        await admin("one.user.login", name, f"own-{name}", -1, groups.get(name, (1,))[0])
+        await admin("one.user.login", name, f"token-of-{name}", -1, groups.get(name, (1,))[0])
     await admin("one.user.login", "carol", "carols-for-a", -1, 100)
     return world.database.connection.serialize()
 
@@ -189,7 +189,7 @@ CALLS = [
 def attacked(content: bytes, attackers: tuple) -> World:
     world = World(content)
     world.secrets.add("carols-for-a")
-    world.sessions += [f"{name}:pw-{name}" for name in attackers]
+    world.sessions += [f"{name}:password-{name}" for name in attackers]
     world.closed = ATTACKERS[attackers]
     world.learn("")
     return world
@@ -247,14 +247,14 @@ def test_the_world_is_one_in_which_rights_matter(content):
 
     async def look():
         world = World(content)
-        assert "alice" in await world.call("boss:pw-boss", "one.user.info", 5)
-        assert await world.call("boss:pw-boss", "one.user.passwd", 5, "reset") == 5
-        assert "alices" in await world.call("alice:reset", "one.document.info", 3)
-        assert "olga" in await world.call("auditor:pw-auditor", "one.userpool.info")
-        assert "carols" in await world.call("carol:pw-carol", "one.document.info", 2)
-        assert "of-b" in await world.call("carol:pw-carol", "one.document.info", 1)
-        assert "secret" in await world.call("dave:pw-dave", "one.document.info", 0)
-        assert await world.call("olga:pw-olga", "one.acl.info")
+        assert "alice" in await world.call("boss:password-boss", "one.user.info", 5)
+        assert await world.call("boss:password-boss", "one.user.passwd", 5, "reset-word") == 5
+        assert "alices" in await world.call("alice:reset-word", "one.document.info", 3)
+        assert "olga" in await world.call("auditor:password-auditor", "one.userpool.info")
+        assert "carols" in await world.call("carol:password-carol", "one.document.info", 2)
+        assert "of-b" in await world.call("carol:password-carol", "one.document.info", 1)
+        assert "secret" in await world.call("dave:password-dave", "one.document.info", 0)
+        assert await world.call("olga:password-olga", "one.acl.info")
         world.database.close()
 
     asyncio.run(look())

@@ -114,7 +114,11 @@ async def test_its_level_rises_with_the_primarys_once_all_servers_support_it(app
 
 async def test_it_refuses_users_and_its_own_server(apply, server, database, one):
     applied = database.applied
-    for call in (("group.allocate", "g"), ("zone.update", 0, "A=1", 1), ("user.passwd", 0, "new")):
+    for call in (
+        ("group.allocate", "g"),
+        ("zone.update", 0, "A=1", 1),
+        ("user.passwd", 0, "new-word"),
+    ):
         with pytest.raises(pyone.OneException, match="read-only standby"):
             await one(*call)
     with pytest.raises(Failure, match="read-only standby"):

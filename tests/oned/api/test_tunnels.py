@@ -35,7 +35,7 @@ class EchoHost:
 async def host(server, one, monkeypatch):
     monkeypatch.setattr(tunnels, "RECHECK_SECONDS", 0.02)
     for name in ("alice", "bob"):
-        await one("user.allocate", name, "secret", "core", [])
+        await one("user.allocate", name, "a-secret", "core", [])
     await one("host.allocate", "node", "dummy", "dummy", -1)
     await one("vn.allocate", "NAME=a VN_MAD=bridge AR=[TYPE=IP4, IP=192.0.2.1, SIZE=9]", -1)
     for vm in range(2):
@@ -52,7 +52,7 @@ async def host(server, one, monkeypatch):
 @pytest.fixture
 def connect(server, host):
     endpoint = f"http://127.0.0.1:{server.port}/RPC2"
-    return lambda path, session="alice:secret": tunnel.connect(Client(endpoint, session), path)
+    return lambda path, session="alice:a-secret": tunnel.connect(Client(endpoint, session), path)
 
 
 @pytest.mark.parametrize(("query", "ip"), [("", "192.0.2.2"), ("?nic=0", "192.0.2.1")])
@@ -69,13 +69,13 @@ async def test_bytes_reach_the_leased_address(connect, host, query, ip):
     ("path", "session", "message"),
     [
         ("0/serial", "alice:wrong", "password is wrong"),
-        ("0/serial", "bob:secret", "MANAGE VM"),
-        ("1/serial", "alice:secret", "state is HOLD"),
-        ("9/serial", "alice:secret", "Error getting virtual machine"),
-        ("0/vnc", "alice:secret", "no GRAPHICS"),
-        ("0/tcp/22?nic=5", "alice:secret", "no NIC 5"),
-        ("0/tcp/65536", "alice:secret", "A tunnel is at"),
-        ("0/tcp/22?ip=192.0.2.3", "alice:secret", "A tunnel is at"),
+        ("0/serial", "bob:a-secret", "MANAGE VM"),
+        ("1/serial", "alice:a-secret", "state is HOLD"),
+        ("9/serial", "alice:a-secret", "Error getting virtual machine"),
+        ("0/vnc", "alice:a-secret", "no GRAPHICS"),
+        ("0/tcp/22?nic=5", "alice:a-secret", "no NIC 5"),
+        ("0/tcp/65536", "alice:a-secret", "A tunnel is at"),
+        ("0/tcp/22?ip=192.0.2.3", "alice:a-secret", "A tunnel is at"),
     ],
 )
 async def test_a_refusal_reaches_no_host(connect, host, path, session, message):
@@ -87,7 +87,12 @@ async def test_a_refusal_reaches_no_host(connect, host, path, session, message):
 
 @pytest.mark.parametrize(
     "revocation",
-    [("vm.chown", 0, 3, 1), ("user.passwd", 2, "new"), ("vm.lock", 0, 1), ("vn.rm_ar", 0, 0, True)],
+    [
+        ("vm.chown", 0, 3, 1),
+        ("user.passwd", 2, "new-word"),
+        ("vm.lock", 0, 1),
+        ("vn.rm_ar", 0, 0, True),
+    ],
 )
 async def test_a_tunnel_ends_with_its_rights_or_lease(connect, host, one, revocation):
     async with connect("0/tcp/22") as socket:
@@ -99,7 +104,7 @@ async def test_a_tunnel_ends_with_its_rights_or_lease(connect, host, one, revoca
 async def test_only_pages_of_the_same_origin_may_connect(server, host):
     own = f"http://127.0.0.1:{server.port}"
     async with aiohttp.ClientSession(
-        own, headers={"Authorization": aiohttp.encode_basic_auth("alice", "secret")}
+        own, headers={"Authorization": aiohttp.encode_basic_auth("alice", "a-secret")}
     ) as browser:
         with pytest.raises(aiohttp.WSServerHandshakeError, match="403"):
             await browser.ws_connect("/tunnel/vm/0/serial", origin="http://other.example")

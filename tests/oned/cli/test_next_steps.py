@@ -53,8 +53,8 @@ async def test_only_a_network_that_the_caller_may_use_is_suggested(typed, tmp_pa
     (path := tmp_path / "net").write_text("NAME=lan\nVN_MAD=dummy\nBRIDGE=br0")
     await typed("onevnet", "create", path)
     await typed("onevdc", "delgroup", "default", "users")  # It grants the use of all networks.
-    await typed("oneuser", "create", "ann", "secret")
-    line = f"{CREATE} --memory 64 --nic lan --user ann --password secret".split()
+    await typed("oneuser", "create", "ann", "a-secret")
+    line = f"{CREATE} --memory 64 --nic lan --user ann --password a-secret".split()
     assert "No network of that name exists" in (await typed(*line))[2]
     await typed("onevnet", "chmod", "0", "604")
     assert "NETWORK_ID = 0" in (await typed(*line))[2]

@@ -122,7 +122,7 @@ async def test_template_from_a_file_a_pipe_and_an_editor(typed, monkeypatch, tmp
 
 async def test_quotas(typed, tmp_path):
     for name in ("ann", "bob"):
-        await typed("oneuser", "create", name, "secret")
+        await typed("oneuser", "create", name, "a-secret")
     path = tmp_path / "quota"
     path.write_text("VM = [ VMS = 5, MEMORY = 2048 ]")
     assert await typed("oneuser", "quota", "ann", path) == (0, "", "")
@@ -140,7 +140,7 @@ async def test_quotas(typed, tmp_path):
 
 
 async def test_filters_hold_for_documents_too(typed):
-    await typed("oneuser", "create", "ann", "secret")
+    await typed("oneuser", "create", "ann", "a-secret")
     _, out, _ = await typed("oneuser", "list", "-j", "-f", "NAME=ann")
     pool = json.loads(out)["USER_POOL"]
     assert [each["NAME"] for each in pool["USER"]] == ["ann"]
@@ -190,10 +190,10 @@ async def test_tokens(typed, tmp_path, monkeypatch):
 
 
 async def test_user_logs_in_where_nobody_was_before(typed, tmp_path, monkeypatch):
-    await typed("oneuser", "create", "ann", "secret")
+    await typed("oneuser", "create", "ann", "a-secret")
     auth = tmp_path / ".one/one_auth"
     auth.unlink()
-    (tmp_path / "password").write_text("secret\n")
+    (tmp_path / "password").write_text("a-secret\n")
     with (tmp_path / "password").open() as piped:
         monkeypatch.setattr("sys.stdin", piped)
         code, out, _ = await typed("oneuser", "login", "ann", "--stdin_password")
@@ -203,13 +203,13 @@ async def test_user_logs_in_where_nobody_was_before(typed, tmp_path, monkeypatch
 
 async def test_new_group_can_work(typed):
     created = await typed(
-        "onegroup", "create", "web", "-u", "ann", "-p", "secret", "-r", "DOCUMENT"
+        "onegroup", "create", "web", "-u", "ann", "-p", "a-secret", "-r", "DOCUMENT"
     )
     assert created == (0, "ID: 100\n", "")
     assert "@100 DOCUMENT/* CREATE *" in await rows(typed, "oneacl", "STRING")
     _, shown, _ = await typed("onegroup", "show", "web")
     assert "\n      2 *\n" in shown
-    code, _, error = await typed("onegroup", "create", "db", "-u", "ann", "-p", "secret")
+    code, _, error = await typed("onegroup", "create", "db", "-u", "ann", "-p", "a-secret")
     assert (code, await rows(typed, "onegroup", "NAME")) == (255, ["oneadmin", "users", "web"])
     assert "NAME is already taken by USER 2" in error
 

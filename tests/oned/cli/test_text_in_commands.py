@@ -21,7 +21,7 @@ from tests.oned.api.conftest import config, database, server, sources
 
 __all__ = ["config", "database", "server", "sources"]  # fixtures
 
-ANN = ("--user", "ann", "--password", "secret")
+ANN = ("--user", "ann", "--password", "a-secret")
 CONTROLS = "\x7f\x85\x9b\x9d\u202e\u2066"
 
 
@@ -64,7 +64,7 @@ async def template_of(typed, line, part="TEMPLATE"):
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
 async def test_files_from_windows(typed, encoding):
     save("auth", "\r\noneadmin:opennebula\r\n".encode(encoding))
-    save("password", "secret\r\n".encode(encoding))
+    save("password", "a-secret\r\n".encode(encoding))
     save("file", 'NAME=t\r\nA="ü\r\nb"\r\n'.encode(encoding))
     await typed("oneuser create ann -r password")
     await typed("onetemplate create file", *ANN)
@@ -73,7 +73,7 @@ async def test_files_from_windows(typed, encoding):
 
 
 async def test_values_stay_values_when_an_administrator_passes_them_on(typed, monkeypatch):
-    await typed("oneuser create ann secret")
+    await typed("oneuser create ann a-secret")
     xml = b"<T><A>x y\\</A><B> VM_USE_OPERATIONS=delete #</B></T>"
     await typed("oneuser update ann -a", *ANN, piped=xml)
     before = await template_of(typed, "oneuser show ann")
@@ -84,7 +84,7 @@ async def test_values_stay_values_when_an_administrator_passes_them_on(typed, mo
 
 
 async def test_user_inputs_do_not_borrow_the_rights_of_an_administrator(typed):
-    await typed("oneuser create ann secret")
+    await typed("oneuser create ann a-secret")
     text = rb'NAME=t CPU=1 MEMORY=64 USER_INPUTS=[A:="O|fixed|||x|y z\\", B="O|fixed|||C=1 #",'
     await typed("onetemplate create", *ANN, piped=text + b'D="O|text|"]')
     # Only release 0.2 let a tenant store this input.

@@ -1,9 +1,11 @@
 """A mistake in a setting that protects logins fails the check, and leaves the protection on."""
 
+import hashlib
 from operator import attrgetter
 
 import pytest
 
+from oned.config.comparison import digests
 from oned.config.oidc import UNCLEAR_CLAIM
 from oned.config.reader import parse_config
 
@@ -63,6 +65,13 @@ def test_a_claim_is_never_guessed(text):
 )
 def test_two_values_of_any_guard_fail_the_check(text):
     assert parse_config(text).hazards
+
+
+@pytest.mark.parametrize("text", ["", "MIN_PASSWORD_LENGTH = 1", "MIN_PASSWORD_LENGTH = 8"])
+def test_a_password_needs_eight_characters_also_with_the_file_of_an_earlier_release(text):
+    config = parse_config(text)
+    assert (config.min_password_length, config.warnings) == (8, ())
+    assert digests(config)["MIN_PASSWORD_LENGTH"] == hashlib.sha256(b'"1"').hexdigest()[:12]
 
 
 def test_equal_repetitions_and_similar_settings_are_no_mistakes():

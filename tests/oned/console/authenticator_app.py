@@ -16,7 +16,7 @@ def code(secret=SECRET, ahead=0):
     return f"{(int.from_bytes(digest[at : at + 4]) & 0x7FFFFFFF) % 10**6:06}"
 
 
-async def challenge(browser, user="alice", password="secret"):
+async def challenge(browser, user="alice", password="a-secret"):
     response = await browser.log_in(user, password)
     assert (response.status, browser.ticket) == (401, "")
     return await response.json()

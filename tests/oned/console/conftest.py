@@ -61,9 +61,9 @@ def one(admin):
 
 @pytest.fixture
 async def alice(admin, one):
-    assert await one("user.allocate", "alice", "secret", "core", [1]) == 2
+    assert await one("user.allocate", "alice", "a-secret", "core", [1]) == 2
     browser = Browser(admin.http, admin.origin.rpartition(":")[2])
-    await browser.log_in("alice", "secret")
+    await browser.log_in("alice", "a-secret")
     return browser
 
 

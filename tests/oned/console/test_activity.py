@@ -26,7 +26,7 @@ def short_steps(monkeypatch):
 
 @pytest.fixture
 async def hers(alice):
-    client = Client(int(alice.origin.rpartition(":")[2]), "alice:secret")
+    client = Client(int(alice.origin.rpartition(":")[2]), "alice:a-secret")
     return await client("vm.allocate", "NAME=shop CPU=1 MEMORY=64", False)
 
 
@@ -210,7 +210,7 @@ async def test_a_failure_stays_listed_after_the_error_is_cleared(admin, one, vm,
 
 
 async def test_a_deleted_users_promotion_is_found_by_name(admin, one):
-    uid = await one("user.allocate", "carol", "secret", "core")
+    uid = await one("user.allocate", "carol", "a-secret", "core")
     await one("user.addgroup", uid, 0)
     await one("user.delete", uid)
     _, promotion, _ = (await admin.view(view="activity", search="carol"))["data"]["rows"]

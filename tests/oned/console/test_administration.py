@@ -59,39 +59,39 @@ async def test_what_is_no_public_key_is_refused_and_not_quoted(alice, database, 
 
 
 async def test_a_new_password_needs_the_old_one_and_ends_the_login(admin, alice):
-    new = {"PASSWORD": "better", "REPEATED": "better"}
+    new = {"PASSWORD": "better-word", "REPEATED": "better-word"}
     for field, values in {
         "CURRENT": new | {"CURRENT": "wrong"},
-        "REPEATED": new | {"CURRENT": "secret", "REPEATED": "bettre"},
+        "REPEATED": new | {"CURRENT": "a-secret", "REPEATED": "bettre-word"},
     }.items():
         assert (await submit(alice, "user-password", 2, **values))["field"] == field
     assert "You may not" in (await submit(alice, "user-password", 0, **new))["error"]
-    assert (await submit(alice, "user-password", 2, CURRENT="secret", **new))["id"] == 2
+    assert (await submit(alice, "user-password", 2, CURRENT="a-secret", **new))["id"] == 2
     assert not await alice.is_in()
-    assert (await alice.log_in("alice", "better")).ok
-    await submit(admin, "user-password", 2, PASSWORD="reset", REPEATED="reset")
-    assert (await alice.log_in("alice", "reset")).ok
+    assert (await alice.log_in("alice", "better-word")).ok
+    await submit(admin, "user-password", 2, PASSWORD="reset-word", REPEATED="reset-word")
+    assert (await alice.log_in("alice", "reset-word")).ok
 
 
 async def test_the_old_password_is_checked_against_a_slow_hash(alice, database):
     user = users.by_name(database, "alice")
     user.password = passwords.HashInput.seeded(user.password, "seed").compute()
     database.apply(Change((user.update(),)))
-    new = {"PASSWORD": "better", "REPEATED": "better"}
+    new = {"PASSWORD": "better-word", "REPEATED": "better-word"}
     assert (await submit(alice, "user-password", 2, CURRENT="wrong", **new))["field"] == "CURRENT"
-    assert (await submit(alice, "user-password", 2, CURRENT="secret", **new))["id"] == 2
+    assert (await submit(alice, "user-password", 2, CURRENT="a-secret", **new))["id"] == 2
 
 
 async def test_a_new_tenant_can_work_within_a_quota(admin, one):
     gid = (await submit(admin, "group-create", NAME="web"))["id"]
-    values = {"NAME": "bob", "PASSWORD": "pw", "REPEATED": "pw", "GROUP": str(gid)}
+    values = {"NAME": "bob", "PASSWORD": "password", "REPEATED": "password", "GROUP": str(gid)}
     uid = (await submit(admin, "user-create", **values))["id"]
     assert (await submit(admin, "user-create", **values))["field"] == "NAME"
     await one("user.quota", uid, "VM=[RUNNING_VMS=7]")
     assert (await submit(admin, "user-quota-vm", uid, MEMORY="lots"))["field"] == "MEMORY"
     await submit(admin, "user-quota-vm", uid, MEMORY="2G")
     await submit(admin, "user-quota-datastore", uid, ID="1", IMAGES="3")
-    bob = Client(int(admin.origin.rpartition(":")[2]), "bob:pw")
+    bob = Client(int(admin.origin.rpartition(":")[2]), "bob:password")
     await bob("vm.allocate", "CPU=1 MEMORY=64", True)
     rows = (await shown(admin, "user", uid))["quotas"]
     limits = {it["metric"]: (it["used"], it["limit"]) for it in rows if it["limit"]}

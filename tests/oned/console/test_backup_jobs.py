@@ -173,7 +173,7 @@ async def test_forms_say_when_a_change_of_rights_stops_backups(admin, alice, one
         assert "refusal" not in form
         return any(note.startswith("Backups of ") for note in form["notes"])
 
-    await one("user.allocate", "bob", "secret", "core", [1])
+    await one("user.allocate", "bob", "a-secret", "core", [1])
     await accepted(alice, "backupjob-create", BACKUP_VMS="0")
     await accepted(alice, "vm-schedule", 1, ACTION="backup")
     assert await stops("vm-owner", 0, OWNER="3")
@@ -191,7 +191,7 @@ async def test_forms_say_when_a_change_of_rights_stops_backups(admin, alice, one
 async def test_a_new_owner_is_led_out_of_the_former_owners_job(admin, alice, one):
     await accepted(admin, "backupjob-create", BACKUP_VMS="0")
     assert "Run now" not in (await submit(alice, "vm-backup", 0))["error"]
-    await one("backupjob.chown", 0, await one("user.allocate", "bob", "secret", "core", [1]), 1)
+    await one("backupjob.chown", 0, await one("user.allocate", "bob", "a-secret", "core", [1]), 1)
     assert (await read(alice, "vm-backups", id=0))["may_join"]
     assert "Back up nightly" in (await submit(alice, "vm-backup", 0))["error"]
     form = await describe(alice, "backupjob-add-vms", BACKUP_VMS="0")

@@ -14,7 +14,7 @@ from oned.model.tables.entry import Change
 from tests.oned.console.authenticator_app import IN_SUNSTONE, answer, challenge, code, enroll
 from tests.oned.console.browser import describe, submit
 
-ADMIN, ALICE, SHORT = "oneadmin:opennebula", "alice:secret", "alice:short"
+ADMIN, ALICE, SHORT = "oneadmin:opennebula", "alice:a-secret", "alice:short-word"
 REFUSED = "An expiring token cannot change its user's"
 
 
@@ -25,13 +25,13 @@ def config(config, request):
 
 @pytest.fixture
 async def api(admin, alice):
-    """Return a call's whole response. alice has the token "short", for ten minutes."""
+    """Return a call's whole response. alice has the token "short-word", for ten minutes."""
 
     async def call(session, method, *parameters):
         with xmlrpc.client.ServerProxy(f"{admin.origin}/RPC2") as proxy:
             return await to_thread(getattr(proxy, f"one.{method}"), session, *parameters)
 
-    assert (await call(ALICE, "user.login", "alice", "short", 600))[0]
+    assert (await call(ALICE, "user.login", "alice", "short-word", 600))[0]
     return call
 
 
@@ -41,33 +41,40 @@ def expiries(database, name="alice"):
 
 @pytest.mark.parametrize("driver", ["core", "ldap", "public", "x509", "server_cipher"])
 async def test_its_tokens_expire_with_it_whatever_the_driver(api, database, clock, driver):
-    assert (await api(ALICE, "user.login", "alice", "long", 7200))[0]
+    assert (await api(ALICE, "user.login", "alice", "long-word", 7200))[0]
     database.apply(Change((replace(users.by_name(database, "alice"), driver=driver).update(),)))
-    end = expiries(database)["short"]
+    end = expiries(database)["short-word"]
     clock["ahead"] = 100
-    for token, period in (("endless", NEVER), ("later", 3600), ("short", 600), ("sooner", 5)):
+    for token, period in (
+        ("endless-word", NEVER),
+        ("later-word", 3600),
+        ("short-word", 600),
+        ("sooner-word", 5),
+    ):
         assert (await api(SHORT, "user.login", "alice", token, period))[:2] == [True, token]
-    assert (await api("alice:later", "user.login", "alice", "grandchild", NEVER, 1))[0]
+    assert (await api("alice:later-word", "user.login", "alice", "grandchild", NEVER, 1))[0]
     stored = expiries(database)
-    assert {stored[token] for token in ("short", "endless", "later", "grandchild")} == {end}
-    assert stored["sooner"] < end < stored["long"]
+    assert {
+        stored[token] for token in ("short-word", "endless-word", "later-word", "grandchild")
+    } == {end}
+    assert stored["sooner-word"] < end < stored["long-word"]
     clock["ahead"] = 601
-    assert not (await api("alice:endless", "user.info", -1))[0]
+    assert not (await api("alice:endless-word", "user.info", -1))[0]
 
 
 async def test_an_administrators_token_gives_others_no_longer_one(api, database):
-    assert (await api(ADMIN, "user.login", "oneadmin", "short", 60))[0]
-    assert (await api("oneadmin:short", "user.login", "alice", "given", NEVER, 1))[0]
-    assert expiries(database)["given"] == expiries(database, "oneadmin")["short"]
-    assert REFUSED in (await api("oneadmin:short", "user.chauth", 0, "core", "other"))[1]
-    assert (await api("oneadmin:short", "user.passwd", 2, "reset"))[0]
+    assert (await api(ADMIN, "user.login", "oneadmin", "short-word", 60))[0]
+    assert (await api("oneadmin:short-word", "user.login", "alice", "given-word", NEVER, 1))[0]
+    assert expiries(database)["given-word"] == expiries(database, "oneadmin")["short-word"]
+    assert REFUSED in (await api("oneadmin:short-word", "user.chauth", 0, "core", "other-word"))[1]
+    assert (await api("oneadmin:short-word", "user.passwd", 2, "reset-word"))[0]
 
 
 async def test_it_changes_neither_password_nor_factor(api, database):
     before = users.body_of(database, "alice")
     for method, *arguments in (
-        ("passwd", "other"),
-        ("passwd", "secret"),  # Success would confirm a guess.
+        ("passwd", "other-word"),
+        ("passwd", "a-secret"),  # Success would confirm a guess.
         ("update", IN_SUNSTONE, 1),
         ("update", 'SUNSTONE=[WEBAUTHN_CREDENTIALS="key"]', 0),
     ):
@@ -83,35 +90,37 @@ async def test_passwords_endless_tokens_and_services_have_no_limit(api, database
     key = users.by_name(database, "serveradmin").password
     soon = int(SYSTEM.wall()) + 60
     service = f"serveradmin:alice:{seal_cipher_token(key, 'serveradmin:alice', soon)}"
-    for number, session in enumerate((ALICE, "alice:0", service)):
-        assert (await api(session, "user.login", "alice", str(number), NEVER))[0]
-        assert expiries(database)[str(number)] == NEVER
+    for number, session in enumerate((ALICE, "alice:number-0", service)):
+        assert (await api(session, "user.login", "alice", f"number-{number}", NEVER))[0]
+        assert expiries(database)[f"number-{number}"] == NEVER
     assert (await api(service, "user.update", 2, IN_SUNSTONE, 1))[0]
-    assert (await api("alice:0", "user.passwd", 2, "other"))[0]
-    assert (await api(service, "user.passwd", 2, "another"))[0]
+    assert (await api("alice:number-0", "user.passwd", 2, "other-word"))[0]
+    assert (await api(service, "user.passwd", 2, "another-word"))[0]
 
 
 @pytest.mark.parametrize("config", [False], indirect=True)
 async def test_without_the_setting_a_token_renews_itself(api, database):
-    assert (await api(SHORT, "user.login", "alice", "short", 3600))[0]
-    assert expiries(database)["short"] > SYSTEM.wall() + 3000
-    assert (await api(SHORT, "user.passwd", 2, "other"))[0]
+    assert (await api(SHORT, "user.login", "alice", "short-word", 3600))[0]
+    assert expiries(database)["short-word"] > SYSTEM.wall() + 3000
+    assert (await api(SHORT, "user.passwd", 2, "other-word"))[0]
 
 
 async def test_the_console_has_the_same_limits_and_names_them(api, alice, database):
-    await alice.log_in("alice", "short")
+    await alice.log_in("alice", "short-word")
     assert "no later than" in str((await describe(alice, "user-token"))["notes"])
     await submit(alice, "user-token", VALID_PERIOD=str(NEVER), TOKEN="a" * 64)
-    assert expiries(database)["a" * 64] == expiries(database)["short"]
+    assert expiries(database)["a" * 64] == expiries(database)["short-word"]
     assert REFUSED in str(await describe(alice, "user-password", 2))
     offered = await alice.send("POST", "session/enroll", {})
     assert (offered.status, "without a token" in await offered.text()) == (403, True)
     refusal = await api(alice.ticket, "user.enrollfactor", "A" * 32, "0" * 64)
     assert REFUSED in refusal[1]
 
-    await alice.log_in("alice", "secret")
+    await alice.log_in("alice", "a-secret")
     secret = (await enroll(alice))["secret"]
-    assert await answer(alice, await challenge(alice, password="short"), code(secret, 30)) == ""
+    assert (
+        await answer(alice, await challenge(alice, password="short-word"), code(secret, 30)) == ""
+    )
     assert REFUSED in (await api(alice.ticket, "user.resetfactor", 2))[1]
 
 

@@ -118,7 +118,7 @@ async def test_no_view_shows_a_tenant_anything_of_another(admin, alice, one):
         for oid in (-1,) if view in POOLS else (-1, 0, 3, 100):
             assert "hidden-" not in json.dumps(await alice.view(view=view, id=oid)), view
 
-    token = await Client(port, "alice:secret")("user.login", "alice", "", 60, -1)
+    token = await Client(port, "alice:a-secret")("user.login", "alice", "", 60, -1)
     user = await one("user.info", 2)
     for view in ("user", "users"):
         shown = json.dumps(await admin.view(view=view, id=2))

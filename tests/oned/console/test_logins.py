@@ -18,9 +18,9 @@ __all__ = ["as_user", "one", "server", "sources"]  # fixtures: changes come thro
 
 @pytest.fixture
 async def alice(serve, one):
-    assert await one("user.allocate", "alice", "secret", "core", [1]) == 2
+    assert await one("user.allocate", "alice", "a-secret", "core", [1]) == 2
     browser = await serve()
-    await browser.log_in("alice", "secret")
+    await browser.log_in("alice", "a-secret")
     assert await browser.is_in()
     return browser
 
@@ -37,7 +37,7 @@ async def test_a_login_needs_no_leader_and_holds_on_every_server(serve, database
 @pytest.mark.parametrize(
     "change",
     [
-        ("user.passwd", 2, "another"),
+        ("user.passwd", 2, "another-word"),
         ("user.enable", 2, False),
         ("user.chauth", 2, "public", ""),
         ("user.delete", 2),
@@ -99,7 +99,7 @@ async def test_a_logout_reaches_other_servers_once_there_is_a_leader(
     monkeypatch.setattr(logins, "RETRY_SECONDS", 0.01)
     copy, other_login, leading = await serve(), await serve(), database.state
     copy.ticket = alice.ticket
-    await other_login.log_in("alice", "secret")
+    await other_login.log_in("alice", "a-secret")
     database.state = leading._replace(role=Role.FOLLOWER, leader_id=NO_SERVER)
     await alice.send("DELETE", "session")
     assert (await alice.is_in(), await copy.is_in()) == (False, True)
@@ -155,7 +155,7 @@ async def test_a_server_that_cannot_decrypt_ends_no_login_and_calls_no_factor_un
     assert (await other.send("GET", "session")).status == 503
     sealed = f"oned-sealed:{'0' * 30}."
     await one("user.update", 2, f'FIREEDGE=[TWO_FACTOR_AUTH_SECRET="{sealed}"]', 1)
-    assert (await other.log_in("alice", "secret")).status == 503
+    assert (await other.log_in("alice", "a-secret")).status == 503
 
 
 @pytest.mark.parametrize("origin", ["http://127.0.0.1:1", "http://other.test", "null", None])
@@ -170,13 +170,13 @@ async def test_other_origins_are_refused(alice, origin):
 async def test_a_form_cannot_act_and_a_proxy_can(alice):
     assert (await alice.send("POST", "submit", {}, **{"X-OneZone-Console": None})).status == 403
     proxied = {"Origin": "https://cloud.test", "X-Forwarded-Host": "cloud.test"}
-    assert (await alice.log_in("alice", "secret", **proxied)).cookies["onezone_session"]["secure"]
+    assert (await alice.log_in("alice", "a-secret", **proxied)).cookies["onezone_session"]["secure"]
 
 
 async def test_a_page_without_tls_cannot_use_a_console_with_it(alice):
     for scheme, status in [("http", 403), ("https", 200)]:
         proxied = {"X-Forwarded-Proto": "https", "Origin": alice.origin.replace("http", scheme)}
-        assert (await alice.log_in("alice", "secret", **proxied)).status == status
+        assert (await alice.log_in("alice", "a-secret", **proxied)).status == status
 
 
 @pytest.mark.parametrize("body", [b"", b"[]", b'{"user": "\xff", "password": ""}', b"[" * 99])
@@ -247,7 +247,7 @@ async def test_user_inputs_are_checked_and_stay_values(alice, one):
 async def test_a_list_of_large_objects_is_complete(alice, as_user, monkeypatch):
     monkeypatch.setattr(selection, "BATCH", 2)
     for name in ("web1", "db", "web2", "web3", "web4"):
-        await as_user("alice:secret")("template.allocate", f"NAME={name} NOTE={'x' * 60_000}")
+        await as_user("alice:a-secret")("template.allocate", f"NAME={name} NOTE={'x' * 60_000}")
     shown = (await alice.view(view="templates", search="web", limit=3))["data"]
     assert (shown["total"], [it["name"] for it in shown["rows"]]) == (4, ["web1", "web2", "web3"])
 

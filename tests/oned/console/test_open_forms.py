@@ -36,7 +36,7 @@ IDS = {"user": 2, "group": 1, "datastore": 1}
 
 @pytest.fixture
 async def objects(one, database):
-    await one("user.allocate", "alice", "secret", "core", [1])
+    await one("user.allocate", "alice", "a-secret", "core", [1])
     await one("host.allocate", "node", "dummy", "dummy", -1)
     await one("secgroup.allocate", "NAME=web")
     await one("vn.allocate", "NAME=n VN_MAD=fw AR=[TYPE=IP4, IP=10.0.0.1, SIZE=9]", -1)

@@ -66,7 +66,7 @@ def paste(admin, tmp_path):
 
 @pytest.mark.parametrize(("name", "account"), [("0", "0"), ("o'brien", "o%27brien")])
 async def test_the_command_links_the_whole_subject(refuse, paste, log_in, one, *, name, account):
-    await one("user.allocate", account, "secret", "core", [0])
+    await one("user.allocate", account, "a-secret", "core", [0])
     person = {"sub": ODD.ljust(255, "s"), "preferred_username": name}
     record = await refuse(**person)
     assert (record["subject"], record["name"], record["groups"]) == (*person.values(), ["dev"])

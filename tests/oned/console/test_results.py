@@ -27,7 +27,7 @@ def key(name):
 @pytest.fixture
 async def bob(alice, one):
     """Two users with keys, the filtered network 0, the unfiltered 1, and alice's two groups."""
-    await one("user.allocate", "bob", "secret", "core", [1])
+    await one("user.allocate", "bob", "a-secret", "core", [1])
     for uid, name in ((ALICE, "alice"), (BOB, "bob")):
         await one("user.update", uid, f'SSH_PUBLIC_KEY="{key(name)}"', 1)
     for number, driver in enumerate(("fw", "bridge")):
@@ -36,7 +36,7 @@ async def bob(alice, one):
     await submit(alice, "secgroup-create", NAME="ssh", PORTS="22")
     await submit(alice, "secgroup-create", NAME="web", PORTS="80")
     browser = Browser(alice.http, alice.origin.rpartition(":")[2])
-    await browser.log_in("bob", "secret")
+    await browser.log_in("bob", "a-secret")
     return browser
 
 

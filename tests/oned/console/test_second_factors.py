@@ -21,7 +21,7 @@ from tests.oned.console.authenticator_app import (
 )
 from tests.oned.console.browser import Browser, submit
 
-ADMIN, ALICE = "oneadmin:opennebula", "alice:secret"
+ADMIN, ALICE = "oneadmin:opennebula", "alice:a-secret"
 REQUIRE = "REQUIRE_SECOND_FACTOR=YES"
 TOKEN = "0123456789abcdef" * 4
 
@@ -82,7 +82,7 @@ async def test_a_challenge_is_no_session_and_soon_ends(alice, one, api, clock):
     clock["ahead"] = CHALLENGE_SECONDS + 1
     assert "Start again" in await answer(alice, asked, code(ahead=clock["ahead"]))
     clock["ahead"] = 0
-    await one("user.passwd", 2, "other")
+    await one("user.passwd", 2, "other-word")
     assert "Start again" in await answer(alice, asked, code())
 
 
@@ -103,8 +103,10 @@ async def test_guesses_are_slowed_but_do_not_lock_the_owner_out(alice, api, cloc
     for step in range(1, 7):
         clock["ahead"] += 5 * 2 ** (step - 1)
         assert "is wrong" in await answer(alice, asked, "12345")
-    assert (await api(ALICE, "user.passwd", 2, "other"))[0]  # Neither this nor a new login helps.
-    asked = await challenge(alice, password="other")
+    assert (await api(ALICE, "user.passwd", 2, "other-word"))[
+        0
+    ]  # Neither this nor a new login helps.
+    asked = await challenge(alice, password="other-word")
     right = code(factor["secret"], clock["ahead"])
     assert "Too many wrong codes. Try again in 3" in await answer(alice, asked, right)
     assert await answer(alice, asked, factor["recovery_codes"][0].upper()) == ""
@@ -113,10 +115,10 @@ async def test_guesses_are_slowed_but_do_not_lock_the_owner_out(alice, api, cloc
 
 async def test_enrolment_recovery_and_reset(alice, admin, one, api):
     other = Browser(alice.http, alice.origin.rpartition(":")[2])
-    await other.log_in("alice", "secret")
+    await other.log_in("alice", "a-secret")
     stale = await (await other.send("POST", "session/enroll", {})).json()
     assert "is wrong" in await answer(other, stale, code())
-    assert (await other.log_in("alice", "secret")).ok
+    assert (await other.log_in("alice", "a-secret")).ok
     factor = await enroll(alice)
     assert not await other.is_in()
     assert "is wrong" in await answer(other, stale, code(stale["secret"]))
@@ -130,11 +132,11 @@ async def test_enrolment_recovery_and_reset(alice, admin, one, api):
 
     assert "error" not in await submit(admin, "user-factor-reset", 2)
     assert not await alice.is_in()
-    assert (await alice.log_in("alice", "secret")).ok
+    assert (await alice.log_in("alice", "a-secret")).ok
     await enroll(alice)
     assert "is wrong" in await answer(other, await challenge(other), others[0])
     assert "error" not in await submit(alice, "user-factor-reset", 2)
-    assert (await alice.log_in("alice", "secret")).ok
+    assert (await alice.log_in("alice", "a-secret")).ok
 
 
 async def test_a_password_does_not_reach_an_enrolled_factor(alice, api):
@@ -185,13 +187,13 @@ async def test_only_its_owner_sees_sunstones_secret(alice, one, api):
 )
 async def test_a_factor_that_cannot_be_checked_is_not_skipped(alice, one, items, status):
     await one("user.update", 2, f"SUNSTONE=[{items}]", 1)
-    assert (await alice.log_in("alice", "secret")).status == status
+    assert (await alice.log_in("alice", "a-secret")).status == status
     await one("user.resetfactor", 2)
-    assert (await alice.log_in("alice", "secret")).ok
+    assert (await alice.log_in("alice", "a-secret")).ok
 
 
 async def test_a_groups_members_enroll_and_need_a_new_token(alice, admin, one, api):
-    await one("user.allocate", "bob", "secret", "core", [1])
+    await one("user.allocate", "bob", "a-secret", "core", [1])
     staff = await one("group.allocate", "staff")
     await one("user.addgroup", 2, staff)
     _, old = await api(ALICE, "user.login", "alice", "", -1)
@@ -200,7 +202,7 @@ async def test_a_groups_members_enroll_and_need_a_new_token(alice, admin, one, a
     assert "error" not in await submit(admin, "group-factor", staff, REQUIRE_SECOND_FACTOR="YES")
     assert not any([(await api(it, "user.info", -1))[0] for it in sessions])
     assert "in the web console" in (await api(ALICE, "user.login", "alice", "", -1))[1]
-    assert (await api("bob:secret", "user.info", -1))[0]
+    assert (await api("bob:a-secret", "user.info", -1))[0]
 
     asked = await challenge(alice)
     assert asked["image"].startswith("data:image/svg+xml")
@@ -209,18 +211,18 @@ async def test_a_groups_members_enroll_and_need_a_new_token(alice, admin, one, a
     assert (await api(f"alice:{TOKEN}", "user.login", "alice", TOKEN, 600))[0]
     assert (await api(f"alice:{TOKEN}", "user.info", -1))[0]
     assert not (await api(f"alice:{old}", "user.info", -1))[0]
-    passwords = {"CURRENT": "secret", "PASSWORD": "new", "REPEATED": "new"}
+    passwords = {"CURRENT": "a-secret", "PASSWORD": "new-word", "REPEATED": "new-word"}
     assert "error" not in await submit(alice, "user-password", 2, **passwords)
 
     await one("user.delgroup", 2, staff)
-    assert (await api("alice:new", "user.info", -1))[0]
+    assert (await api("alice:new-word", "user.info", -1))[0]
 
 
 async def test_oneadmin_and_services_keep_their_passwords(admin, one, api, database):
-    await one("user.allocate", "ops", "secret", "core", [0])
+    await one("user.allocate", "ops", "a-secret", "core", [0])
     await one("user.allocate", "sunstone", "k" * 64, "server_cipher", [0])
     await one("group.update", 0, REQUIRE, 1)
-    assert not (await api("ops:secret", "user.info", -1))[0]
+    assert not (await api("ops:a-secret", "user.info", -1))[0]
     key = users.by_name(database, "sunstone").password
     token = seal_cipher_token(key, "sunstone:ops", int(time.time()) + 600)
     for session in (ADMIN, f"sunstone:ops:{token}"):

@@ -26,11 +26,13 @@ def fields(described):
 async def team(admin, one):
     """The group 100 with its administrator bob (2), whose browser this is."""
     await submit(admin, "group-create", NAME="team")
-    await submit(admin, "user-create", GROUP="100", NAME="bob", PASSWORD="pw", REPEATED="pw")
+    await submit(
+        admin, "user-create", GROUP="100", NAME="bob", PASSWORD="password", REPEATED="password"
+    )
     await submit(admin, "group-appoint", 100, item=2)
     assert (await one("group.info", 100)).ADMINS.ID == [2]
     browser = Browser(admin.http, admin.origin.rpartition(":")[2])
-    await browser.log_in("bob", "pw")
+    await browser.log_in("bob", "password")
     return browser
 
 
@@ -39,7 +41,7 @@ async def test_every_storage_can_be_added_and_is_recognized_again(admin):
         for name, storage in storages.items():
             values = {"NAME": f"{kind.name}-{name}", "TYPE": kind.name, kind.name: name}
             for it in storage.fields:
-                values[it.name] = "secret" if it.control else _ANSWERS.get(it.name, it.default)
+                values[it.name] = "a-secret" if it.control else _ANSWERS.get(it.name, it.default)
             answer = await submit(admin, "datastore-create", **values)
             assert "error" not in answer, values
             again = await describe(admin, "datastore-storage", answer["id"])
@@ -73,12 +75,12 @@ async def test_a_new_group_is_one_change(admin, one, database):
 
 
 async def test_a_private_network_is_one_change_and_hidden_from_others(admin, team, one, database):
-    await one("user.allocate", "eve", "pw", "core", [1])
+    await one("user.allocate", "eve", "password", "core", [1])
     eve, applied = Browser(admin.http, admin.origin.rpartition(":")[2]), database.applied
     values = {"NAME": "lan", "IP": "10.7.0.0/24"}
     oid = (await submit(admin, "vn-create", GROUP="100", **values))["id"]
     assert database.applied == applied + 1
-    await eve.log_in("eve", "pw")
+    await eve.log_in("eve", "password")
     assert [it["id"] for it in (await shown(team, "networks", gid=100))["rows"]] == [oid]
     assert (await shown(eve, "networks"))["total"] == 0
     assert "error" in await eve.view(view="network", id=oid)
@@ -86,7 +88,9 @@ async def test_a_private_network_is_one_change_and_hidden_from_others(admin, tea
 
 async def test_a_lone_administrator_adds_members_and_transfers_ownership(admin, team, one):
     assert (await shown(team, "account"))["sees_users"]
-    uid = (await submit(team, "user-create", NAME="cy", PASSWORD="pw", REPEATED="pw"))["id"]
+    uid = (await submit(team, "user-create", NAME="cy", PASSWORD="password", REPEATED="password"))[
+        "id"
+    ]
     vm = await one("vm.allocate", f"NAME=web CPU=1 MEMORY=64 AS_UID={uid} AS_GID=100", True)
     assert [it["name"] for it in (await shown(admin, "users", gid=100))["rows"]] == ["bob", "cy"]
     assert (await shown(team, "user", id=uid))["owns"] == [

@@ -22,9 +22,9 @@ VM = "CPU=1 MEMORY=64 NIC=[NETWORK_ID=0]"
 @pytest.fixture
 async def bob(admin, alice, one):
     """User 3, who is alone in the group 100."""
-    await one("user.allocate", "bob", "secret", "core", [await one("group.allocate", "shop")])
+    await one("user.allocate", "bob", "a-secret", "core", [await one("group.allocate", "shop")])
     await one("acl.addrule", f"{GROUP | 100:x}", "21400000000", "8")
-    return Client(int(admin.origin.rpartition(":")[2]), "bob:secret")
+    return Client(int(admin.origin.rpartition(":")[2]), "bob:a-secret")
 
 
 async def allow(one, who, kind, what):

@@ -96,7 +96,7 @@ async def test_only_oneadmins_group_links_an_account_and_never_oneadmin(
 ):
     await one("group.addadmin", 1, 2)
     with pytest.raises(Exception, match="Only group oneadmin may set the driver oidc"):
-        await api_of(alice, "alice:secret")(
+        await api_of(alice, "alice:a-secret")(
             "user.allocate", "x", f"{provider.issuer}#7", "OIDC", [1]
         )
     await one("user.update", 2, f'NOTE="{provider.issuer}#9"', 1)

@@ -278,7 +278,7 @@ async def test_a_scheduled_action_is_refused_once_with_its_cause_and_then_ends(
 ):
     vm = await zone.boot()
     await one("vm.chown", vm, 2, 1)
-    hers = type(one)(admin.api.port, "alice:secret")
+    hers = type(one)(admin.api.port, "alice:a-secret")
     await hers("vm.schedadd", vm, "SCHED_ACTION=[ACTION=reboot, TIME=+30]")
     await one("user.enable", 2, False)
     zone.wait(1)
@@ -342,7 +342,7 @@ async def test_a_backup_is_promised_exactly_if_it_would_begin(zone, one, alice, 
     vm = await zone.boot("db", "DISK=[IMAGE_ID=0]")
     await one("vm.chown", vm, 2, 1)
     await one("datastore.allocate", RESTIC, -1)
-    hers = type(one)(zone.admin.api.port, "alice:secret")
+    hers = type(one)(zone.admin.api.port, "alice:a-secret")
     if by_job:
         await hers("backupjob.allocate", "NAME=nightly BACKUP_VMS=0 DATASTORE_ID=100")
     else:

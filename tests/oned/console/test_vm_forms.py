@@ -119,7 +119,7 @@ async def test_a_bad_answer_is_refused_at_its_field(alice, template, name, value
 
 async def test_a_users_template_cannot_borrow_an_administrators_rights(admin, one, template):
     oid = await template('USER_INPUTS = [AS_UID = "O|fixed|||2"]')
-    await one("template.chown", oid, await one("user.allocate", "eve", "x", "core", [1]), 1)
+    await one("template.chown", oid, await one("user.allocate", "eve", "a-secret", "core", [1]), 1)
     assert "with your rights" in (await submit(admin, "vm-create", oid))["error"]
 
 

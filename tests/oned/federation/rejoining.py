@@ -48,7 +48,7 @@ async def leave_as_release_0_4_did(zone):
     zone.fail_over(lambda: zone.database.apply(Change(statements)))
 
 
-async def add_vm(zone, user, password="secret"):
+async def add_vm(zone, user, password="a-secret"):
     return await zone("vm.allocate", VM, True, session=f"{user}:{password}")
 
 

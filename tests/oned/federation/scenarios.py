@@ -8,7 +8,7 @@ from oned.model.tables import levels
 from oned.model.tables.entry import Change
 from tests.oned.federation.world import Refused, simulated
 
-ALICE = "alice:secret"
+ALICE = "alice:a-secret"
 MARKET = "NAME=shop MARKET_MAD=s3 BUCKET=b REGION=r ACCESS_KEY_ID=id SECRET_ACCESS_KEY=hidden"
 
 
@@ -28,7 +28,7 @@ def set_level(zone, level):
 
 
 def add_user(zone, name):
-    return zone("user.allocate", name, "secret", "core")
+    return zone("user.allocate", name, "a-secret", "core")
 
 
 async def works(zone, session):

@@ -8,12 +8,13 @@ from oned.model.access.callers import SERVER
 from oned.model.accounts import passwords
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
+from oned.model.tables.entry import Change
 from oned.resources.zone.credentials.admin_reset import RESET
 from tests.oned.federation.scenarios import add_user, scenario, works
 from tests.oned.federation.standby_site import ARCHIVE, Site
 from tests.oned.federation.world import ONEADMIN
 
-NEW = "oneadmin:new"
+NEW = "oneadmin:new-word"
 
 
 @pytest.fixture(autouse=True)
@@ -26,6 +27,20 @@ async def reset(zone):
     await zone.changes.carry_out(RESET, ["a", *NEW.split(":"), True], SERVER, lambda: SERVER)
     assert await works(zone, NEW)
     assert not await works(zone, zone.session)
+
+
+@scenario
+async def test_a_short_password_is_taken_only_if_oneadmin_has_it_already(world):
+    zone, _ = await world.federate(2)
+    user = User.load(zone.database, 0)
+    user.set_password("short")
+    zone.database.apply(Change((user.update(),)))
+    with pytest.raises(Failure, match="min length is 8 chars"):
+        await zone.changes.carry_out(
+            RESET, ["a", "oneadmin", "other", True], SERVER, lambda: SERVER
+        )
+    await zone.changes.carry_out(RESET, ["a", "oneadmin", "short", True], SERVER, lambda: SERVER)
+    assert await works(zone, "oneadmin:short")
 
 
 @scenario

@@ -28,7 +28,7 @@ USER, GROUP, ALL, VMS, CREATE = 1 << 32, 2 << 32, 4 << 32, 0x10_0000_0000, "8"
 async def add_team(zone, group, *users):
     gid = await zone("group.allocate", group)
     await zone("acl.addrule", f"{GROUP | gid:x}", f"{VMS | ALL:x}", CREATE)
-    return gid, [await zone("user.allocate", it, f"of-{it}", "core", [gid]) for it in users]
+    return gid, [await zone("user.allocate", it, f"word-of-{it}", "core", [gid]) for it in users]
 
 
 async def diverged(world):
@@ -38,7 +38,7 @@ async def diverged(world):
     await leave_as_release_0_4_did(zone)
     assert await add_team(zone, "team", "bob", "eve") == (100, [3, 4])
     assert await master("group.allocate", "rivals") == 100
-    assert await master("user.allocate", "eve", "masters", "core", [100]) == 3
+    assert await master("user.allocate", "eve", "masters-word", "core", [100]) == 3
     await zone("user.quota", 3, "VM=[VMS=7]")
     await zone("group.quota", 100, "VM=[VMS=9]")
     return master, zone
@@ -48,7 +48,7 @@ async def diverged(world):
 async def test_a_join_lists_what_differs_and_changes_nothing(world):
     master, zone = await diverged(world)
     await add_user(zone, "carol")
-    await zone("user.passwd", 2, "changed")
+    await zone("user.passwd", 2, "changed-word")
     await zone("vdc.allocate", "NAME=lab")
     await zone("market.allocate", MARKET)
     token = await token_for(master)
@@ -82,25 +82,25 @@ async def check_adopted(master, zone, vms):
     assert await zone.read(used, "user.info", int(bob)) == f"7 {len(vms) - 1}"
     assert await zone.read(used, "group.info", 101) == f"9 {len(vms)}"
     assert await zone.read(used, "user.info", 3) == await zone.read(used, "group.info", 100) == " "
-    await zone("vm.info", vms[0], session="bob:of-bob")
-    await master("user.info", -1, session="eve-zone-1:of-eve")
+    await zone("vm.info", vms[0], session="bob:word-of-bob")
+    await master("user.info", -1, session="eve-zone-1:word-of-eve")
     for vm in vms:
         with pytest.raises(Refused, match="Not authorized"):
-            await zone("vm.info", vm, session="eve:masters")
+            await zone("vm.info", vm, session="eve:masters-word")
     assert errors(master) == errors(zone) == []
 
 
 @scenario
 async def test_objects_quotas_and_usage_follow_an_account_to_its_new_id(world):
     master, zone = await diverged(world)
-    vms = [await add_vm(zone, it, f"of-{it}") for it in ("bob", "bob", "eve")]
+    vms = [await add_vm(zone, it, f"word-of-{it}") for it in ("bob", "bob", "eve")]
     await zone(
         "vm.schedadd",
         vms[0],
         "SCHED_ACTION=[ACTION=release, TIME=1900000000]",
-        session="bob:of-bob",
+        session="bob:word-of-bob",
     )
-    await zone("vm.lock", vms[1], 3, False, session="bob:of-bob")
+    await zone("vm.lock", vms[1], 3, False, session="bob:word-of-bob")
     await zone("host.allocate", "node", "dummy", "dummy", -1)
     await zone("vm.deploy", vms[0], 0, False, -1, "")
     await rejoin(world, zone, master, keep=True)
@@ -119,7 +119,7 @@ async def test_settling_goes_on_after_a_fault_at_any_step(world, fault, monkeypa
     monkeypatch.setattr(renumbering, "ROWS_MAX", 2)
     monkeypatch.setattr(settling, "CANDIDATES_MAX", 1)
     master, zone = await diverged(world)
-    vms = [await add_vm(zone, it, f"of-{it}") for it in ("bob", "bob", "bob", "eve")]
+    vms = [await add_vm(zone, it, f"word-of-{it}") for it in ("bob", "bob", "bob", "eve")]
     await join(zone, await token_for(master), keep=True)
     turns, backups, stolen = itertools.count(), [], []
 
@@ -148,7 +148,7 @@ async def test_settling_goes_on_after_a_fault_at_any_step(world, fault, monkeypa
 @scenario
 async def test_a_zone_that_is_restored_to_before_its_return_finds_its_accounts_again(world):
     master, zone = await diverged(world)
-    vms = [await add_vm(zone, it, f"of-{it}") for it in ("bob", "eve")]
+    vms = [await add_vm(zone, it, f"word-of-{it}") for it in ("bob", "eve")]
     backup = zone.backup()
     await rejoin(world, zone, master, keep=True)
     zone.restore(backup)
@@ -180,23 +180,23 @@ async def test_accounts_made_after_leaving_keep_their_ids(world):
     assert await master.read("//SSH_PASSPHRASE", "user.info", bob, True) == "hidden"
     assert await master.read("sum(USERS/ID)", "group.info", gid) == str(alice + bob)
     await rejoin(world, zones[1], master, "zone-2", keep=True)
-    await master("user.info", -1, session="carol:secret")
+    await master("user.info", -1, session="carol:a-secret")
 
 
 @scenario
 async def test_adoption_brings_no_right_and_revives_nothing(world):
     master, zone = await world.federate(2)
     alice, bob, carol = [await add_user(zone, it) for it in ("alice", "bob", "carol")]
-    await zone("user.login", "bob", "bobs-token", 3600, -1, session="bob:secret")
+    await zone("user.login", "bob", "bobs-token", 3600, -1, session="bob:a-secret")
     vm = await add_vm(zone, "alice")
     await zone("federation.leave")
     await master("user.delete", alice)
-    await master("user.passwd", bob, "another")
+    await master("user.passwd", bob, "another-word")
     await zone("user.enable", carol, False)
     await zone("user.addgroup", bob, 0)
-    boss = await zone("user.allocate", "boss", "secret", "core", [0])
-    await zone("user.login", "boss", "boss-token", 3600, -1, session="boss:secret")
-    await zone("user.allocate", "service", "secret", "server_cipher")
+    boss = await zone("user.allocate", "boss", "a-secret", "core", [0])
+    await zone("user.login", "boss", "boss-token", 3600, -1, session="boss:a-secret")
+    await zone("user.allocate", "service", "a-secret", "server_cipher")
     gid, (head,) = await add_team(zone, "team", "head")
     await zone("group.addadmin", gid, head)
     rules = await master("acl.info")
@@ -208,7 +208,7 @@ async def test_adoption_brings_no_right_and_revives_nothing(world):
     assert (await owner_of(zone, vm)).split()[:2] == [await account(master, "alice"), "alice"]
     assert await account(master, "service", "ENABLED") == "0"
     for each, session in itertools.product(
-        world.zones, ("alice:secret", "bob:secret", "bob:bobs-token", "carol:secret")
+        world.zones, ("alice:a-secret", "bob:a-secret", "bob:bobs-token", "carol:a-secret")
     ):
         with pytest.raises(Refused, match="couldn't be authenticated"):
             await each("user.info", -1, session=session)
@@ -219,10 +219,10 @@ async def test_what_a_zone_has_revoked_while_alone_does_not_return_unnoticed(wor
     master, zone = await world.federate(2)
     await add_user(zone, "alice")
     bob = await add_user(zone, "bob")
-    for token in ("revoked", "kept"):
-        await zone("user.login", "alice", token, 3600, -1, session="alice:secret")
+    for token in ("revoked-word", "kept-word"):
+        await zone("user.login", "alice", token, 3600, -1, session="alice:a-secret")
     await zone("federation.leave")
-    await zone("user.login", "alice", "revoked", 0, -1, session="alice:secret")
+    await zone("user.login", "alice", "revoked-word", 0, -1, session="alice:a-secret")
     await zone("user.delete", bob)
     await add_user(master, "carol")
     token = await token_for(master)
@@ -232,9 +232,9 @@ async def test_what_a_zone_has_revoked_while_alone_does_not_return_unnoticed(wor
     await world.settle()
     await asyncio.sleep(5)
     for each in world.zones:
-        await each("user.info", -1, session="alice:kept")
+        await each("user.info", -1, session="alice:kept-word")
         with pytest.raises(Refused, match="couldn't be authenticated"):
-            await each("user.info", -1, session="alice:revoked")
+            await each("user.info", -1, session="alice:revoked-word")
     assert zone.status.denials == 0
 
 
@@ -256,12 +256,12 @@ async def test_replacing_leaves_objects_without_an_owner(world):
 async def test_namesakes_with_one_id_are_two_accounts_and_an_ldap_user_is_one(world):
     master, zone = await world.federate(2)
     await leave_as_release_0_4_did(zone)
-    await zone("user.allocate", "bob", "here", "core")
-    await master("user.allocate", "bob", "there", "core")
+    await zone("user.allocate", "bob", "here-word", "core")
+    await master("user.allocate", "bob", "there-word", "core")
     for each, names in ((zone, "pq"), (master, "qp")):
         for name in names:
             await each("user.allocate", name, "", "ldap")
-    vms = [await add_vm(zone, "bob", "here"), await add_vm(zone, "oneadmin", "pw-0")]
+    vms = [await add_vm(zone, "bob", "here-word"), await add_vm(zone, "oneadmin", "password-0")]
     await zone("vm.chown", vms[1], 3, 1)
     await rejoin(world, zone, master, keep=True)
     assert master.names()[2:] == ["bob", "q", "p", "bob-zone-1"]
@@ -274,7 +274,7 @@ async def test_a_zone_that_was_never_a_member_keeps_its_accounts_too(world):
     master, zone = world.add(), world.add()
     await add_team(master, "team", "alice")
     await add_team(zone, "team", "gone", "bob")
-    vms = [await add_vm(zone, it, f"of-{it}") for it in ("gone", "bob")]
+    vms = [await add_vm(zone, it, f"word-of-{it}") for it in ("gone", "bob")]
     await zone("user.delete", 2)
     await zone("zone.update", 0, "NOTE=mine", 1)
     assert await join(zone, await token_for(master), keep=True) == EAST

@@ -49,7 +49,7 @@ async def test_a_cut_off_slave_locks_a_user_out(world):
     assert await slave.read("DENIALS", "federation.status") == "1"
     with pytest.raises(Refused, match="needs the master"):
         await slave("user.enable", 2, True)
-    await master("user.passwd", 2, "secret")  # No change of the account voids the denial.
+    await master("user.passwd", 2, "a-secret")  # No change of the account voids the denial.
     slave.fail_over()
     await world.settle()
     assert await where_it_works(world, ALICE) == []
@@ -141,10 +141,10 @@ async def test_a_recovering_master_and_its_slave_lock_users_out(world):
     assert (await master.answer("user.enable", 2, False)).warnings == [revocations.ONLY_HERE]
     await slave("user.enable", 3, False)
     await asyncio.sleep(10)
-    assert [await where_it_works(world, it) for it in (ALICE, "bob:secret")] == [[1], [0]]
+    assert [await where_it_works(world, it) for it in (ALICE, "bob:a-secret")] == [[1], [0]]
     await resume(master, roll_back=False)
     await world.settle()
-    assert [await where_it_works(world, it) for it in (ALICE, "bob:secret")] == [[], []]
+    assert [await where_it_works(world, it) for it in (ALICE, "bob:a-secret")] == [[], []]
     assert await master.read("TEMPLATE/LABEL", "user.info", 2) == "newer"
 
 
@@ -177,7 +177,7 @@ async def test_a_later_call_does_not_overtake_a_denial(world):
 
     for denial, later in (
         (("user.enable", 2, False), ("user.enable", 2, True)),
-        (("user.login", "alice", "", 0), ("user.login", "alice", "new", -1)),
+        (("user.login", "alice", "", 0), ("user.login", "alice", "new-word", -1)),
     ):
         world.isolate(slave)
         await slave(*denial)
@@ -188,7 +188,7 @@ async def test_a_later_call_does_not_overtake_a_denial(world):
         await slave(*later, session=ALICE if later[0] == "user.login" else None)
         await asyncio.sleep(90)
         await world.settle()
-    assert await where_it_works(world, "alice:new") == [0, 1]
+    assert await where_it_works(world, "alice:new-word") == [0, 1]
 
 
 @pytest.mark.parametrize("force", [False, True])
@@ -275,7 +275,7 @@ async def test_tenants_cannot_crowd_out_an_administrator(world, monkeypatch):
     world.isolate(slave)
 
     def revoke(name, text=""):
-        return slave("user.login", name, text, 0, session=f"{name}:secret")
+        return slave("user.login", name, text, 0, session=f"{name}:a-secret")
 
     await revoke("alice")
     await revoke("alice")  # This needs no more room.

@@ -47,7 +47,7 @@ async def join_write_and_promote(world, step):
     await repeated(lambda: slave.decide(joining.join, admission, slave.credentials))
     await world.settle()
     try:
-        await slave("user.allocate", "alice", "secret", "core", session=ONEADMIN)
+        await slave("user.allocate", "alice", "a-secret", "core", session=ONEADMIN)
         possible = [["alice"]]
     except Refused as refusal:
         possible = [[], ["alice"]] if "Outcome unknown" in str(refusal) else [[]]
@@ -105,7 +105,7 @@ async def write(world, ledger, numbers):
         await asyncio.sleep(world.random.expovariate(1))
         zone, name = choose(world.zones), f"u{next(numbers)}"
         try:
-            ledger.acknowledged[name] = await zone("user.allocate", name, "secret", "core")
+            ledger.acknowledged[name] = await zone("user.allocate", name, "a-secret", "core")
         except Refused as refusal:
             if "Outcome unknown" not in str(refusal):
                 ledger.refused.add(name)

@@ -206,7 +206,7 @@ async def test_rows_that_the_master_lacks_or_has_changed_are_reported(world, old
 async def test_no_object_gets_another_owner_through_its_id(world, old, is_reused, is_deleted):
     """The master's database is older than the slave's, which has a further user and group."""
     east = east_of(old)
-    bob = east.user("bob", "secret", group=east.group("team"))
+    bob = east.user("bob", "a-secret", group=east.group("team"))
     east.add("VMTEMPLATE", "plan", owner=bob, TEMPLATE={})
     master, slave = await move_in(world, old, 0), await move_in(world, east, EAST)
     if is_deleted:

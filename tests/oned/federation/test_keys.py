@@ -118,7 +118,7 @@ async def test_a_copy_with_a_retired_key_writes_nothing_shared_until_it_rejoins(
     assert await zone.read("REPLACED", "federation.status") == "1"
     assert "was replaced" in await zone.read("ERROR", "federation.status")
     for call in (
-        ("user.allocate", "late", "secret", "core"),
+        ("user.allocate", "late", "a-secret", "core"),
         ("federation.replacekey",),
         ("federation.invite", "east", 60),
         ("federation.promote", True),

@@ -91,10 +91,10 @@ async def test_nobody_gains_a_right_in_another_zone_through_a_users_password(wor
     alice, bob = [await add_user(east, name) for name in ("alice", "bob")]
     await allow(world, f"#{alice} USER+VM/* MANAGE #100", f"#{bob} VM/* MANAGE #0")
     async for _ in masters(world):
-        assert not await may(east, "user.passwd", bob, "taken")
+        assert not await may(east, "user.passwd", bob, "taken-word")
     await allow(world, f"#{alice} VM/* MANAGE #0")
     async for _ in masters(world):
-        assert await may(east, "user.passwd", bob, "shared")
+        assert await may(east, "user.passwd", bob, "shared-word")
 
 
 @scenario

@@ -14,7 +14,7 @@ from tests.oned.federation.scenarios import ALICE, add_token, add_user, scenario
 from tests.oned.federation.standby_site import ARCHIVE, Site
 from tests.oned.federation.world import Refused
 
-PASSWORDS = ("secret", "former", "own", "pw-0", "pw-1", "pw-2")
+PASSWORDS = ("a-secret", "former-word", "own", "password-0", "password-1", "password-2")
 DIGESTS = {hashlib.sha256(password.encode()).hexdigest(): password for password in PASSWORDS}
 
 
@@ -52,16 +52,18 @@ async def assert_protected(world):
     for zone in world.zones:
         assert (state(zone), unsalted(zone), errors(zone)) == (State.PROTECTED, set(), [])
         assert await works(zone, ALICE)
-        assert not await works(zone, "alice:former")
+        assert not await works(zone, "alice:former-word")
 
 
 async def with_accounts(world, count):
     """Return a federation whose log has a former password, and that of a deleted user."""
     master, *_ = zones = await world.federate(count)
-    await master("user.passwd", await master("user.allocate", "alice", "former", "core"), "secret")
+    await master(
+        "user.passwd", await master("user.allocate", "alice", "former-word", "core"), "a-secret"
+    )
     await master("user.delete", await add_user(master, "gone"))
     await world.settle()
-    assert unsalted(master) == {"former", "secret", "pw-0"}
+    assert unsalted(master) == {"former-word", "a-secret", "password-0"}
     return zones
 
 
@@ -124,7 +126,7 @@ async def test_a_zone_that_was_cut_off_brings_no_digest_back(world, is_promoted)
         await slave("federation.promote", True)
     await world.settle()
     await assert_protected(world)
-    assert await works(slave, "missed:secret") != is_promoted
+    assert await works(slave, "missed:a-secret") != is_promoted
 
 
 @pytest.mark.parametrize("protected", [(0,), (1,), (0, 1)], ids=["master", "applicant", "both"])
@@ -145,7 +147,7 @@ async def test_a_join_protects_both_zones_and_keeps_their_passwords(world, prote
     await world.settle()
     await add_user(master, "carol")
     await assert_protected(world)
-    assert await works(applicant, "bob:secret")
+    assert await works(applicant, "bob:a-secret")
 
 
 @pytest.mark.parametrize("protected", [(1,), (0, 1)], ids=["returning", "both"])
@@ -156,7 +158,7 @@ async def test_salts_alone_are_no_difference_for_a_returning_zone(world, protect
     await slave("federation.leave")
     for number in protected:
         await protect(zones[number])
-    await slave("user.passwd", bob, "another")
+    await slave("user.passwd", bob, "another-word")
     with pytest.raises(Refused, match=r"\(bob\): perhaps the password") as refusal:
         await rejoin(world, slave, master)
     assert "alice" not in str(refusal.value)
@@ -210,12 +212,12 @@ async def test_a_backup_from_the_middle_resumes(world):
     backup = zone.backup()
     await assert_protected(world)
     zone.restore(backup)
-    assert (state(zone), unsalted(zone)) == (State.CONVERTING, {"secret"})
+    assert (state(zone), unsalted(zone)) == (State.CONVERTING, {"a-secret"})
     await assert_protected(world)
 
 
 @pytest.mark.parametrize("is_older", [True, False], ids=["older standby", "newer standby"])
-@pytest.mark.parametrize("password", ["own", "pw-0"])
+@pytest.mark.parametrize("password", ["own", "password-0"])
 @scenario
 async def test_a_standby_follows_and_hashes_its_own_password(world, is_older, password):
     primary = world.add(archive=ARCHIVE)

@@ -12,11 +12,11 @@ from oned.resources.zone.restores import federated
 from oned.storage.bootstrap import forced_bootstrap_change
 from tests.oned.federation.scenarios import add_user, scenario, works
 
-OWN = "oneadmin:own"
+OWN = "oneadmin:own-word"
 ENDPOINT = "http://elsewhere:2633/RPC2"
 
 
-def rebuild(zone, backup, *, password="own", endpoint=None, **options):
+def rebuild(zone, backup, *, password="own-word", endpoint=None, **options):
     """Restore, and do what ``onedb restore --first-server`` adds before the zone starts."""
     zone.restore(backup, **options)
     server = Member(ServerId(0), "first", "http://first:2633/RPC2", "first:2635", "d", voter=True)
@@ -61,14 +61,14 @@ async def test_a_master_whose_slave_lags_does_not_spread_its_one_auth(world):
     rebuild(master, master.backup())
     await world.settle()
     assert await accepting(zones, OWN) == [False, False]
-    assert await accepting(zones, "alice:secret") == [True, True]
+    assert await accepting(zones, "alice:a-secret") == [True, True]
 
 
 @scenario
 async def test_a_changed_password_is_confirmed_by_one_auth_and_by_nothing_else(world):
     master, slave = zones = await world.federate(2)
     backup = master.backup()
-    await master("user.passwd", 0, "own")
+    await master("user.passwd", 0, "own-word")
     master.session = slave.session = OWN
     await world.settle()
     rebuild(master, backup)

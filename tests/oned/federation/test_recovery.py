@@ -71,7 +71,7 @@ async def test_one_slave_is_believed_only_where_it_takes_rights_away(world):
     assert await master.read("ENABLED", "user.info", alice) == "0"
     backup = master.backup()
     await slave("user.enable", alice, True)
-    await slave("user.passwd", alice, "changed")
+    await slave("user.passwd", alice, "changed-word")
     await add_user(slave, "bob")
     master.restore(backup)
     assert "only zone 100 has changes that grant rights" in await waiting(master)

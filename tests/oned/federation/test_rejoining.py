@@ -75,7 +75,7 @@ async def test_what_only_the_master_has_changed_needs_no_decision(world, way_out
     master, zone = await world.federate(2)
     alice, bob = await add_user(zone, "alice"), await add_user(zone, "bob")
     await way_out(world, master, zone)
-    await master("user.passwd", alice, "another")
+    await master("user.passwd", alice, "another-word")
     await master("user.delete", bob)
     await join(zone, await token_for(master))
     await world.settle()
@@ -213,7 +213,7 @@ async def test_an_id_or_name_that_another_zone_has_is_refused_with_a_way_on(worl
 async def test_a_member_of_another_federation_must_leave_and_is_a_new_zone_there(world):
     _, zone = await world.federate(2)
     stranger = world.add()
-    await stranger("user.passwd", 0, "pw-0")
+    await stranger("user.passwd", 0, "password-0")
     stranger.session = ONEADMIN
     token = await token_for(stranger)
     await stranger("zone.allocate", "NAME=first ENDPOINT=http://first:2633/RPC2")
@@ -318,7 +318,7 @@ async def test_a_used_token_does_not_undo_an_expulsion(world):
 async def test_an_inquiry_needs_the_key_the_token_and_the_password(world):
     master, zone = world.add(), world.add()
     token = Token.parse(await token_for(master))
-    inquiry = (await zone.decide(admission.apply, token, "pw-0")).inquiry
+    inquiry = (await zone.decide(admission.apply, token, "password-0")).inquiry
     asked = inquiry.application
     stranger = replace(asked, applicant=replace(asked.applicant, secret="wrong"))
     for wrong, said in (

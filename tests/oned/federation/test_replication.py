@@ -41,7 +41,7 @@ async def test_a_user_made_through_a_slave_logs_in_everywhere(world):
     await world.settle()
     assert f"<ID>{oid}</ID>" in await other("user.info", -1, session=f"alice:{token}")
     with pytest.raises(Refused, match=r"User \[2\] : Not authorized to perform CREATE USER"):
-        await slave("user.allocate", "bob", "secret", "core", session=ALICE)
+        await slave("user.allocate", "bob", "a-secret", "core", session=ALICE)
     with pytest.raises(Refused, match="NAME is already taken by USER 2"):
         await add_user(other, "alice")
     assert services.password(slave.database) == "service-0"
@@ -199,7 +199,7 @@ async def test_a_join_is_refused_by_name_and_can_be_repeated(world):
     await world.settle()
     assert (zone.services.zone_id, zone.names("host_pool")) == (100, ["kvm"])
     with pytest.raises(Refused, match="couldn't be authenticated"):
-        await zone("system.version", session="oneadmin:pw-1")
+        await zone("system.version", session="oneadmin:password-1")
 
 
 @scenario
@@ -214,7 +214,7 @@ async def test_a_registered_zone_keeps_its_id_and_its_rules_apply(world):
     await slave.join(master)
     await world.settle(master, slave)
     assert slave.services.zone_id == 101
-    assert await slave("vm.allocate", "CPU=1 MEMORY=1", True, session="alice:secret") == 0
+    assert await slave("vm.allocate", "CPU=1 MEMORY=1", True, session="alice:a-secret") == 0
     rules = slave.services.rules._by_user[0x2_0000_0001]
     assert {rule.zone for rule in rules} == {ZONE + 101, 0x4_0000_0000}
 
@@ -423,14 +423,14 @@ async def test_a_caller_sees_its_write_however_slow_the_pull_is(world):
     await add_user(slave, "alice")
     assert slave.names()[2:] == ["alice"]
     world.loses = lambda request: isinstance(request, Pull)
-    response = await slave.answer("user.allocate", "bob", "secret", "core")
+    response = await slave.answer("user.allocate", "bob", "a-secret", "core")
     assert response.warnings[0].endswith("but this zone does not show it yet.")
 
 
 @scenario
 async def test_the_master_judges_a_forwarded_call_by_its_own_accounts(world):
     master, slave = await world.federate(2)
-    await slave("user.allocate", "alice", "secret", "core", [1, 0])
+    await slave("user.allocate", "alice", "a-secret", "core", [1, 0])
     token = await slave("user.login", "alice", "", 60, 1, session=ALICE)
     with pytest.raises(Refused, match="Not authorized to perform CREATE GROUP"):
         await slave("group.allocate", "g", session=f"alice:{token}")

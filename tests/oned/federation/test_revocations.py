@@ -14,7 +14,7 @@ from tests.oned.federation.scenarios import ALICE, add_token, add_user, log_in, 
 
 THERE_AND_BACK = {
     "disabled": [("user.enable", 2, False), ("user.enable", 2, True)],
-    "password": [("user.passwd", 2, "other"), ("user.passwd", 2, "secret")],
+    "password": [("user.passwd", 2, "other-word"), ("user.passwd", 2, "a-secret")],
     "driver": [("user.chauth", 2, "public", ""), ("user.chauth", 2, "core", "")],
 }
 
@@ -53,19 +53,19 @@ async def test_a_former_state_revives_nothing(world, monkeypatch, change, by_sna
 async def test_a_token_with_the_same_text_revives_no_login(world):
     zone = world.add()
     await add_user(zone, "alice")
-    token = await add_token(zone, text="same")
+    token = await add_token(zone, text="same-word")
     login, other = log_in(zone, token), log_in(zone)
-    await add_token(zone, text="same")
+    await add_token(zone, text="same-word")
     assert await works(zone, login), "a renewal ends nothing"
-    await zone("user.login", "alice", "same", 0)
-    await add_token(zone, text="same")
+    await zone("user.login", "alice", "same-word", 0)
+    await add_token(zone, text="same-word")
     assert not await works(zone, login)
     assert await works(zone, other)
 
     login = log_in(zone, token)
-    await zone("user.login", "alice", "same", 5, session=ALICE)
+    await zone("user.login", "alice", "same-word", 5, session=ALICE)
     await asyncio.sleep(10)
-    await add_token(zone, text="same")
+    await add_token(zone, text="same-word")
     assert not await works(zone, login)
 
 
@@ -93,7 +93,7 @@ async def test_a_groups_token_ends_with_the_membership(world, leave):
 async def test_a_token_without_a_serial_stays_ended(world, ended, back):
     zone = world.add()
     await zone("group.allocate", "lab")
-    await zone("user.allocate", "alice", "secret", "core", [1, 100])
+    await zone("user.allocate", "alice", "a-secret", "core", [1, 100])
     store_as_before(zone, tokens=[users.LoginToken("old", -1, 100)])
     sessions = ["alice:old", log_in(zone, "alice:old")]
     assert all([await works(zone, it) for it in sessions])
@@ -106,7 +106,7 @@ async def test_a_token_without_a_serial_stays_ended(world, ended, back):
 async def test_a_login_of_a_user_without_a_stamp_stays_valid(world):
     zone = world.add()
     await add_user(zone, "alice")
-    now, password = zone.services.now(), users.stored_password("core", "secret")
+    now, password = zone.services.now(), users.stored_password("core", "a-secret")
     ticket = Ticket(2, f"{now}-{'0' * 16}", now + 60)
     signed = json.dumps(["console ticket", *ticket[:3], "alice", "core", password, None])
     login = str(ticket._replace(signature=zone.services.vault.cipher().sign(signed)))

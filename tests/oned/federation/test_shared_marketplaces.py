@@ -21,7 +21,7 @@ from oned.resources.reactions import results
 from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario
 from tests.oned.federation.world import Refused, simulated
 
-BOB = "bob:secret"
+BOB = "bob:a-secret"
 WEB = "NAME=web MARKET_MAD=http BASE_URL=http://127.0.0.1:8 PUBLIC_DIR=/srv BRIDGE_LIST=web"
 BUCKET = f"{MARKET} ENDPOINT=http://127.0.0.1:9 BRIDGE_LIST=web"
 APP, MD5 = "NAME=app ORIGIN_ID=0", "a" * 32

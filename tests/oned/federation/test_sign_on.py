@@ -34,9 +34,9 @@ async def test_the_master_creates_them_and_only_a_lost_group_needs_it_again(worl
     assert "carol" in master.names()
     with pytest.raises(Failure, match="used already"):
         await log_in("carol", dev, attempt=first)
-    await slave("user.allocate", "lead", "secret", "", [dev])
+    await slave("user.allocate", "lead", "a-secret", "", [dev])
     await slave("group.addadmin", dev, 3)
-    session = f"carol:{await slave('user.login', 'carol', '', 6000, -1, session='lead:secret')}"
+    session = f"carol:{await slave('user.login', 'carol', '', 6000, -1, session='lead:a-secret')}"
     await slave("user.info", -1, session=session)
     with pytest.raises(Refused, match="single sign-on"):
         await slave("user.login", "carol", "", 60, dev, session=session)

@@ -19,7 +19,7 @@ from oned.transactions import hashing
 from tests.oned.federation.scenarios import ALICE, add_token, add_user, log_in, scenario, works
 from tests.oned.federation.world import Refused
 
-DIGEST = hashlib.sha256(b"secret").hexdigest()
+DIGEST = hashlib.sha256(b"a-secret").hexdigest()
 
 
 @pytest.fixture(autouse=True)
@@ -70,8 +70,8 @@ async def test_every_way_to_set_a_password_stores_a_new_slow_hash(world):
     uid = await add_user(slave, "alice")
     stored = [alice(slave).password]
     for calls in (
-        [("passwd", "other"), ("passwd", "secret")],
-        [("chauth", "ssh", "key"), ("chauth", "Core", "secret")],
+        [("passwd", "other-word"), ("passwd", "a-secret")],
+        [("chauth", "ssh", "key"), ("chauth", "Core", "a-secret")],
         [("chauth", "server_cipher", DIGEST), ("chauth", "core", "")],
     ):
         assert entries
@@ -87,17 +87,17 @@ async def test_every_way_to_set_a_password_stores_a_new_slow_hash(world):
 async def test_only_another_password_ends_logins(world):
     zone = await zone_with_alice(world)
     sessions = [ALICE, log_in(zone)]
-    for password, is_same in (("secret", True), ("other", False)):
+    for password, is_same in (("a-secret", True), ("other-word", False)):
         await zone("user.passwd", 2, password, session=ALICE)
         assert [await works(zone, session) for session in sessions] == [is_same] * 2
-    assert await works(zone, "alice:other")
+    assert await works(zone, "alice:other-word")
 
 
 @pytest.mark.parametrize("algorithm", ["sha256", "sha1"])
 @scenario
 async def test_conversion_revokes_nothing(world, algorithm):
     zone = await zone_with_alice(world, is_protected=False)
-    overwrite(zone, password=hashlib.new(algorithm, b"secret").hexdigest())
+    overwrite(zone, password=hashlib.new(algorithm, b"a-secret").hexdigest())
     sessions = [ALICE, token := await add_token(zone), log_in(zone), log_in(zone, token)]
     protect(zone)
     await zone.decide(convert)
@@ -106,7 +106,7 @@ async def test_conversion_revokes_nothing(world, algorithm):
     assert not zone.services.caller("alice:wrong", "")
     zone.fail_over()
     assert all([await works(zone, session) for session in sessions])
-    await zone("user.passwd", 2, "other")
+    await zone("user.passwd", 2, "other-word")
     assert not any([await works(zone, session) for session in sessions])
 
 
@@ -154,7 +154,7 @@ async def test_an_unusable_password_stays_unusable(world):
 @scenario
 async def test_each_secret_costs_a_server_at_most_one_hash(world):
     zone = await zone_with_alice(world)
-    tokens = [await add_token(zone), await add_token(zone, "chosen")]
+    tokens = [await add_token(zone), await add_token(zone, "chosen-word")]
     zone.config = replace(zone.config, session_expiration_time_seconds=0)
     zone.fail_over()
     hasher = zone.services.hasher
@@ -182,7 +182,7 @@ async def test_concurrent_guesses_do_not_outrun_the_throttle(world):
 async def test_an_unknown_name_is_refused_no_faster_than_a_hash(world):
     zone = await zone_with_alice(world)
     started = world.sources.now()
-    assert await attempt(zone, "nobody:secret") is False
+    assert await attempt(zone, "nobody:a-secret") is False
     assert world.sources.now() - started == pytest.approx(zone.services.hasher.last_seconds, 0.01)
 
 
@@ -192,7 +192,7 @@ async def test_a_full_queue_asks_for_a_retry_and_counts_no_guess(world, monkeypa
     monkeypatch.setattr(hashing, "QUEUED_MAX", 0)
     for session in (ALICE, zone.session):
         with pytest.raises(Refused, match="waiting to be hashed, try again"):
-            await zone("user.passwd", 2, "other", session=session)
+            await zone("user.passwd", 2, "other-word", session=session)
     assert not any(it.number for it in zone.services.login_queue._users._wrong.values())
 
 

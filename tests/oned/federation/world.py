@@ -52,7 +52,7 @@ from oned.storage.bootstrap import bootstrap_change
 from oned.transactions.fair_scheduling import Work
 from tests.oned.api.conftest import Database, member
 
-ONEADMIN = "oneadmin:pw-0"
+ONEADMIN = "oneadmin:password-0"
 """The first zone's session, which is valid in every zone that has joined it."""
 
 _methods = cache(all_methods)
@@ -145,11 +145,11 @@ class Zone:
         self.key_file.write_text(f"{number:x}" * 32)
         cipher = AttributeCipher(self.key_file.read_text())
         self.credentials = certificates.create(f"seed {number}", cipher)
-        self.session = f"oneadmin:pw-{number}"
+        self.session = f"oneadmin:password-{number}"
         self.database = Server(self)
         self.database.apply(
             bootstrap_change(
-                oneadmin=("oneadmin", f"pw-{number}"),
+                oneadmin=("oneadmin", f"password-{number}"),
                 serveradmin_password=f"service-{number}",
                 zone_endpoint=f"http://zone-{number}:2633/RPC2",
                 server=member(0),

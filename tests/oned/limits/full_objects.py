@@ -353,13 +353,13 @@ def accounts_and_rights(zone):
         zone.admin(f"{noun}quota.info")
     zone("vm.allocate", CAPACITY, True)
     zone("user.login", "tenant", "", 60, -1)
-    zone("user.passwd", TENANT_ID, "secret")
+    zone("user.passwd", TENANT_ID, "a-secret")
     zone.view("account")
     zone.view("quotas")
     for name, oid in (("user", TENANT_ID), ("group", groups[0])):
         zone.view(name, id=oid)
         zone.view(f"{name}s", sort="vms")
-    user = zone.admin("user.allocate", "other", "secret", "core", groups)
+    user = zone.admin("user.allocate", "other", "a-secret", "core", groups)
     for method, *arguments in (
         ("group.vlan", groups[0], each("RULE=[ID={}, SCOPE=VLAN_ID]", range(1, NAMES_MAX // 3))),
         ("group.addadmin", groups[0], user),
@@ -367,7 +367,7 @@ def accounts_and_rights(zone):
         ("user.chgrp", user, groups[1]),
         ("user.handover", TENANT_ID, user, groups[1], False),
         ("user.move", user, groups[2], TENANT_ID),
-        ("user.chauth", user, "core", "secret"),
+        ("user.chauth", user, "core", "a-secret"),
         ("user.enable", user, True),
         ("user.delgroup", user, groups[-1]),
         ("vdc.delgroup", vdc, groups[-2]),

@@ -12,7 +12,7 @@ from lxml import etree
 
 from lab.processes import Child, free_ports, wait_until
 
-ADMIN, TENANT = "oneadmin:secret", "tenant:secret"
+ADMIN, TENANT = "oneadmin:secret", "tenant:a-secret"
 TENANT_ID = 2
 
 _SERVER = Path(__file__).with_name("metered_server.py")
@@ -53,7 +53,7 @@ class Zone:
         wait_until(self._serves, "serving")
         self._note("")
         self.turns.clear()
-        self.admin("user.allocate", "tenant", "secret", "core", [])
+        self.admin("user.allocate", "tenant", "a-secret", "core", [])
         for name in ("aa", "bb"):
             host = self.admin("host.allocate", name, "dummy", "dummy", -1)
             self.admin("host.update", host, "RESERVED_CPU=-999999 RESERVED_MEM=-999999999", 1)

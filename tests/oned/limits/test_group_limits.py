@@ -56,7 +56,7 @@ def test_a_small_total_serves_a_group_too(total):
 def known():
     made = Known()
     made(ONEADMIN, "one.group.allocate", "shop")
-    made(ONEADMIN, "one.user.allocate", "alice", "secret", "core", (SHOP,))
+    made(ONEADMIN, "one.user.allocate", "alice", "a-secret", "core", (SHOP,))
     made(ONEADMIN, "one.group.addadmin", SHOP, LEAD.uid)
     made(ONEADMIN, "one.acl.addrule", "200000064", "400400000000", "8", "")
     return made
@@ -67,12 +67,12 @@ def limit(known, text):
 
 
 def test_every_way_into_a_full_group_is_refused(known):
-    other = known(ONEADMIN, "one.user.allocate", "other", "secret", "core", ())
+    other = known(ONEADMIN, "one.user.allocate", "other", "a-secret", "core", ())
     limit(known, "USER_QUOTA=2")
-    member = known(LEAD, "one.user.allocate", "member", "secret", "core", ())
+    member = known(LEAD, "one.user.allocate", "member", "a-secret", "core", ())
     for caller, method, *arguments in (
-        (LEAD, "allocate", "more", "secret", "core", ()),
-        (ONEADMIN, "allocate", "more", "secret", "core", (1, SHOP)),
+        (LEAD, "allocate", "more", "a-secret", "core", ()),
+        (ONEADMIN, "allocate", "more", "a-secret", "core", (1, SHOP)),
         (ONEADMIN, "addgroup", other, SHOP),
         (ONEADMIN, "chgrp", other, SHOP),
     ):
@@ -95,7 +95,7 @@ def test_members_above_a_new_quota_stay_and_its_administrator_cannot_lift_it(kno
     with pytest.raises(Failure, match="Not authorized"):
         known(LEAD, "one.group.update", SHOP, parse("USER_QUOTA=-1"), 1)
     limit(known, "USER_QUOTA=-1")
-    assert known(LEAD, "one.user.allocate", "member", "secret", "core", ())
+    assert known(LEAD, "one.user.allocate", "member", "a-secret", "core", ())
 
 
 @pytest.mark.parametrize("text", ["USER_QUOTA=many", "USER_QUOTA=[USERS=5]", "USERS_QUOTA=5"])

@@ -83,7 +83,7 @@ def test_a_new_list_without_a_limit_is_found(monkeypatch):
 
 def test_tokens_do_not_take_a_user_beyond_its_size():
     known = Known()
-    known(ONEADMIN, "one.user.allocate", "alice", "secret", "core", ())
+    known(ONEADMIN, "one.user.allocate", "alice", "a-secret", "core", ())
     text = TemplateArgument.parse("A=" + "x" * (users.BODY_MAX - 2048))
     known(ALICE, "one.user.update", ALICE.uid, text, 1)
     known(ALICE, "one.user.login", "alice", "a" * 1024, 60, -1)

@@ -19,7 +19,7 @@ USERS = range(2, 8)
 def known():
     made = Known()
     for uid in USERS:
-        made(ONEADMIN, "one.user.allocate", f"u{uid}", "secret", "core", ())
+        made(ONEADMIN, "one.user.allocate", f"u{uid}", "a-secret", "core", ())
     return made
 
 

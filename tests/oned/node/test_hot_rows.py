@@ -31,8 +31,8 @@ async def test_calls_under_one_group_quota_are_not_decided_repeatedly(tmp_path, 
         await zone.leader()
         url = zone.url("server-0")
         for number in range(users):
-            await Client(http, url).call("one.user.allocate", f"u{number}", "pw", "core")
-        clients = [Client(http, url, session=f"u{n % users}:pw") for n in range(CLIENTS)]
+            await Client(http, url).call("one.user.allocate", f"u{number}", "password", "core")
+        clients = [Client(http, url, session=f"u{n % users}:password") for n in range(CLIENTS)]
         await asyncio.gather(*map(allocate, clients))
         _, group = await Client(http, url).call("one.group.info", 1)
     assert f"<VMS_USED><![CDATA[{CLIENTS * CALLS}]]>" in group

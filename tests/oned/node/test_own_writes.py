@@ -69,13 +69,13 @@ async def test_a_new_user_logs_in_at_a_follower_at_once(zone):
         "uploads": ("document.allocate", "A=" + "x" * 100_000, 1),
     }.items():
         outcome, text = await zone.late(
-            zone.call(LEADER, "user.allocate", name, "pw", "core"),
-            zone.call(FOLLOWER, *call, session=f"{name}:pw"),
+            zone.call(LEADER, "user.allocate", name, "password", "core"),
+            zone.call(FOLLOWER, *call, session=f"{name}:password"),
         )
         assert outcome == "ok", text
     _, text = await zone.late(
-        zone.call(LEADER, "user.passwd", 2, "new"),
-        zone.call(FOLLOWER, "user.info", -1, session="reads:pw"),
+        zone.call(LEADER, "user.passwd", 2, "new-word"),
+        zone.call(FOLLOWER, "user.info", -1, session="reads:password"),
     )
     assert "couldn't be authenticated" in text
 

@@ -42,9 +42,9 @@ async def test_follower_knows_every_user_that_was_made_before(tmp_path):
         admin = Client(http, zone.url(leader.settings.name))
         for number in range(30):
             user = f"user-{number}"
-            outcome, oid = await admin.call("one.user.allocate", user, "secret", "core")
+            outcome, oid = await admin.call("one.user.allocate", user, "a-secret", "core")
             assert outcome == "ok"
-            client = Client(http, follower, session=f"{user}:secret")
+            client = Client(http, follower, session=f"{user}:a-secret")
             outcome, text = await client.call("one.user.info", -1, headers=LINEARIZABLE)
             assert outcome == "ok", text
             assert f"<ID>{oid}</ID>" in text

@@ -36,7 +36,7 @@ def zone(tmp_path_factory):
         until(lambda: one.image.info(image).STATE, pyone.IMAGE_STATES.READY)
         one.image.chmod(image, *[-1] * 6, 1, -1, -1)
         one.vn.allocate(NETWORK.format("lan"), -1)
-        one.user.allocate("ann", "secret", "core", [])
+        one.user.allocate("ann", "a-secret", "core", [])
         yield zone
     finally:
         zone.down()

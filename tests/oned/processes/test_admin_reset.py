@@ -28,7 +28,7 @@ def zone(tmp_path_factory):
     try:
         running.up()
         for number in range(USERS):
-            call(running, "one.user.allocate", f"user-{number}", "secret", "core", [0])
+            call(running, "one.user.allocate", f"user-{number}", "a-secret", "core", [0])
         running.until(lambda: succeeds(running, "one.zone.protectcredentials", 0), "it is accepted")
         leader = running.leader()
         assert running.status(leader)["credentials"] == "converting"
@@ -75,14 +75,14 @@ def test_a_failover_has_left_no_password_unconverted(zone):
 def test_any_request_to_a_follower_may_be_a_passwords_first(zone):
     endpoint = zone.named(zone.order(2)[0])["endpoint"]
     with xmlrpc.client.ServerProxy(endpoint) as proxy:
-        assert proxy.one.user.allocate("user-0:secret", "bob", "his own", "core")[0]
+        assert proxy.one.user.allocate("user-0:a-secret", "bob", "his own word", "core")[0]
         large = f'NAME=large A="{"a" * 100_000}"'
-        assert proxy.one.template.allocate("user-1:secret", large)[0]
+        assert proxy.one.template.allocate("user-1:a-secret", large)[0]
         batch = xmlrpc.client.MultiCall(proxy)
-        for session in ("bob:his own", "user-2:wrong", "user-2:secret"):
+        for session in ("bob:his own word", "user-2:wrong", "user-2:a-secret"):
             batch.one.user.info(session, -1)
         assert [answer[0] for answer in batch()] == [True, False, True]
-    login = {"Authorization": f"Basic {base64.b64encode(b'user-3:secret').decode()}"}
+    login = {"Authorization": f"Basic {base64.b64encode(b'user-3:a-secret').decode()}"}
     with Client(endpoint, "", 60).answer("GET", "/backup", None, login) as response:
         assert response.status == 200
 
@@ -98,7 +98,7 @@ def test_a_forgotten_password_is_replaced_and_the_factor_stays(zone):
     former = zone.session
     token = call(zone, "one.user.login", "oneadmin", "", -1)
     call(zone, "one.user.update", 0, FACTOR, 1)
-    assert "another user" in reset(zone, "ann:secret").stderr
+    assert "another user" in reset(zone, "ann:a-secret").stderr
     assert reset(zone, "oneadmin:grüne Äpfel: sauer").stderr == ""
     shown = call(zone, "one.user.info", 0)
     assert "$argon2id$" in shown

@@ -241,7 +241,7 @@ def test_life_of_a_vm(sh):
 
 
 def test_pyone_takes_a_users_vm_through_its_life(zone):
-    admin, ann = zone.client(zone.leader()), zone.client(zone.leader(), "ann:secret")
+    admin, ann = zone.client(zone.leader()), zone.client(zone.leader(), "ann:a-secret")
     admin.user.quota(2, "VM=[VMS=1]")
     template = ann.template.allocate(
         "NAME=own\nCPU=1\nMEMORY=64\nDISK=[IMAGE_ID=0]\nNIC=[NETWORK_ID=0]\nCONTEXT=[NETWORK=YES]"

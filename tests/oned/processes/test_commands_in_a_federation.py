@@ -102,9 +102,9 @@ def test_commands_act_on_the_zone_that_is_meant(zones, tmp_path, capsys):
     assert states(west) == ["0,on", "100,err"]
     west.call("zone.update", 100, f'ENDPOINT="{east.leader()["endpoint"]}"', 1)
 
-    west.call("user.allocate", "alice", "secret", "")
+    west.call("user.allocate", "alice", "a-secret", "")
     east.call("zone.enable", 100, False)
-    assert states(west, "--user", "alice", "--password", "secret") == ["0,on", "100,off"]
+    assert states(west, "--user", "alice", "--password", "a-secret") == ["0,on", "100,off"]
     east.down()
     assert states(west) == ["0,on", "100,err"]
     assert "by its ID" in west.run("onevdc", "delcluster", "v", "east", "gold", code=FAILED)

@@ -63,10 +63,10 @@ def expect_refused_joins(master: Zone, slave: Zone) -> None:
         assert (caught.value.attribute == "password") == (given[1] == "wrong")
     assert [zone.last_change() for zone in (master, slave)] == before
 
-    user = slave.call("user.allocate", "own", "secret", "")
+    user = slave.call("user.allocate", "own", "a-secret", "")
     assert "own" in refusal(slave, "federation.join", str(token), password)
     with pytest.raises(ApiError, match="Only the group oneadmin"):
-        Client(slave.leader()["endpoint"], "own:secret").call("one.federation.invite", "x", 60)
+        Client(slave.leader()["endpoint"], "own:a-secret").call("one.federation.invite", "x", 60)
     slave.call("user.delete", user)
     assert "contradicts a standalone zone" in check(slave, "MODE = SLAVE, ZONE_ID = 100", 1)
     assert (slave.role(), listens(slave)) == ("standalone", False)
@@ -94,21 +94,21 @@ def rejoin(zone: Zone, master: Zone, *options: str, code: int = 0) -> str:
 
 
 def expect_return_with_accounts(zone: Zone, master: Zone, carol: int) -> None:
-    as_carol = Client(zone.leader()["endpoint"], "carol:secret")
+    as_carol = Client(zone.leader()["endpoint"], "carol:a-secret")
     vm = as_carol.call("one.vm.allocate", "NAME=kept CPU=1 MEMORY=64", True)
-    master.call("user.allocate", "carol", "another", "")
+    master.call("user.allocate", "carol", "another-word", "")
     refused = rejoin(zone, master, code=255)
     assert f"\n  user {carol} (carol): the master has user 4 (carol)\n" in refused
     assert "Zone 0 is a slave" in rejoin(zone, master, "--keep-accounts")
     assert zone.users() == master.users()
     assert zone.texts("UID", "vm.info", vm) == [str(carol)]
-    adopted = Client(zone.leader()["endpoint"], "carol-OpenNebula:secret")
+    adopted = Client(zone.leader()["endpoint"], "carol-OpenNebula:a-secret")
     assert "<UNAME>carol-OpenNebula</UNAME>" in adopted.call("one.vm.info", vm)
 
 
 def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
     master, slave = zones
-    master.call("user.allocate", "alice", "secret", "")
+    master.call("user.allocate", "alice", "a-secret", "")
     expect_refused_joins(master, slave)
 
     token = master.run("onezone", "federation", "invite", "east").strip()
@@ -126,7 +126,7 @@ def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
         check(slave, fitting, 0)
     assert "contradicts a slave zone with the ID 100" in check(slave, "MODE=SLAVE, ZONE_ID=7", 1)
 
-    master.run("oneuser", "create", "bob", "secret", "--zone", "east")
+    master.run("oneuser", "create", "bob", "a-secret", "--zone", "east")
     assert master.users() == slave.users() == ["alice", "bob", "oneadmin", "serveradmin"]
     (index,) = master.texts("FEDLOG_INDEX", "zone.raftstatus")
     assert len(re.findall(rf"/RPC2 +{index} +on", master.run("onezone", "list"))) == 2
@@ -149,7 +149,7 @@ def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
     assert "Zone 0 is a slave" in rejoin(master, slave)
 
     assert "Zone 0 stands alone" in master.run("onezone", "federation", "leave")
-    carol = master.call("user.allocate", "carol", "secret", "")
+    carol = master.call("user.allocate", "carol", "a-secret", "")
     until(lambda: not listens(master))
     assert "carol" not in slave.users()
     expect_return_with_accounts(master, slave, carol)

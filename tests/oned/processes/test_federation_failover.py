@@ -34,7 +34,7 @@ def create_users(slave: Zone, acknowledged: dict[str, int], stopping: threading.
     for number, client in enumerate(itertools.cycle(clients)):
         with suppress(ClientError):
             name = f"user-{number}"
-            acknowledged[name] = client.call("one.user.allocate", name, "secret", "")
+            acknowledged[name] = client.call("one.user.allocate", name, "a-secret", "")
         if stopping.wait(0.01):
             return
 
@@ -87,16 +87,16 @@ def test_commands_know_the_id_of_a_slave(zones, tmp_path):
 def test_a_slave_runs_vms_without_its_master_and_takes_over_by_force(zones):
     master, slave = zones
     slave.down()
-    master.call("user.allocate", "unseen", "secret", "")
+    master.call("user.allocate", "unseen", "a-secret", "")
     master.down()
     slave.up()
     slave.call("template.instantiate", 0, "alone")
     until(lambda: "alone" in slave.texts(RUNNING, "vmpool.info", -2, -1, -1, -1))
-    assert "master" in slave.run("oneuser", "create", "refused", "secret", code=255)
+    assert "master" in slave.run("oneuser", "create", "refused", "a-secret", code=255)
     assert "no leader listens there" in slave.run("onezone", "federation", "status")
 
     slave.run("onezone", "federation", "promote", "--force", "--yes")
-    slave.call("user.allocate", "later", "secret", "")
+    slave.call("user.allocate", "later", "a-secret", "")
     master.up()
     until(lambda: master.role() == "slave" and users(master) == users(slave))
     assert {"later", "unseen", "refused"} & set(master.users()) == {"later"}

@@ -95,13 +95,13 @@ def runs_of_vms(zone):
 def test_both_zones_are_restored_from_their_backups(tmp_path, started):
     master, slave = started("west"), started("east")
     slave.join(master)
-    gone = slave.call("user.allocate", "gone", "secret", "")
+    gone = slave.call("user.allocate", "gone", "a-secret", "")
     run_vms(slave, 1, owner=gone)
     slave.back_up(tmp_path / "east.bck")
     master.call("user.delete", gone)
-    master.call("user.allocate", "kept", "secret", "")
+    master.call("user.allocate", "kept", "a-secret", "")
     master.back_up(tmp_path / "west.bck")
-    lost = slave.call("user.allocate", "lost", "secret", "")
+    lost = slave.call("user.allocate", "lost", "a-secret", "")
 
     slave.restore(tmp_path / "east.bck")
     until(lambda: slave.position() == master.position())
@@ -111,7 +111,7 @@ def test_both_zones_are_restored_from_their_backups(tmp_path, started):
     master.run("onezone", "federation", "resume", "--roll-back", "--yes")
     until(lambda: slave.position() == master.position())
     assert slave.texts("EPOCH", "federation.status") == ["2"]
-    assert slave.call("user.allocate", "new", "secret", "") > lost
+    assert slave.call("user.allocate", "new", "a-secret", "") > lost
     assert slave.users() == master.users() == ["kept", "new", "oneadmin", "serveradmin"]
     (objects,) = slave.texts("LOST_WRITE/OBJECTS", "federation.report")
     assert f"user_pool {lost} (lost)" in objects

@@ -98,7 +98,7 @@ def add_users(zones, occasion):
     """Create a user through each zone, the master being the first."""
     settle(*zones)
     ids = [
-        it.call("user.allocate", f"{occasion}-{it.directory.name}", "secret", "") for it in zones
+        it.call("user.allocate", f"{occasion}-{it.directory.name}", "a-secret", "") for it in zones
     ]
     settle(*zones)
     return ids
@@ -171,7 +171,7 @@ def lose_the_masters_site(tmp_path, place, zones):
     until(lambda: "was replaced" in master.federation().get("error", ""), SECONDS)
     assert parse_report(master.report()).federation.is_out
     with pytest.raises(OnedError, match="replaced"):
-        master.call("user.allocate", "stray", "secret", "")
+        master.call("user.allocate", "stray", "a-secret", "")
     add_users(zones, "returned")
     assert master.accounts() == before
 

@@ -53,7 +53,7 @@ def test_a_restored_slave_catches_up_and_a_restored_master_rewinds_nobody(zones)
     master, slave = zones
     for zone in zones:
         onedb("backup", zone.directory / "bck", "-s", database(zone, "server-0"))
-    slave.call("user.allocate", "alice", "secret", "")
+    slave.call("user.allocate", "alice", "a-secret", "")
 
     assert "'onezone show 100'" in restore(slave)
     config = load_config(slave.directory / "server-0" / "oned.conf")
@@ -70,7 +70,7 @@ def test_a_restored_slave_catches_up_and_a_restored_master_rewinds_nobody(zones)
     until(lambda: state(slave)["epoch"] == 2 and state(slave).get("is_in_step"))
     assert slave.users() == master.users() == ["alice", *FIRST_USERS]
     assert state(slave)["lost_writes"] == 0
-    assert slave.call("user.allocate", "bob", "secret", "") == 1_600_001
+    assert slave.call("user.allocate", "bob", "a-secret", "") == 1_600_001
     for zone in zones:
         assert "Total errors found: 0" in onedb("fsck", "-s", database(zone, "server-0"))
 
@@ -91,9 +91,9 @@ def test_zones_go_back_to_an_entry_of_their_archives(zones):
             conf.write(f'\nARCHIVE = [ LOCATION = "{location}", INTERVAL = 1 ]\n')
         zone.up()
     until(lambda: state(slave).get("is_in_step") and all(archive(it).get("base") for it in zones))
-    assert slave.call("user.allocate", "alice", "secret", "") == 2
+    assert slave.call("user.allocate", "alice", "a-secret", "") == 2
     points = {zone: applied(zone) for zone in zones}
-    assert slave.call("user.allocate", "bob", "secret", "") == 3
+    assert slave.call("user.allocate", "bob", "a-secret", "") == 3
     for zone in zones:
         last = applied(zone)
         listed = partial(onedb, "archive-list", zone.directory / "archive")
@@ -110,7 +110,7 @@ def test_zones_go_back_to_an_entry_of_their_archives(zones):
     until(lambda: state(slave)["epoch"] == 2 and state(slave).get("is_in_step"))
     assert slave.users() == ["alice", *FIRST_USERS]
     assert "user_pool 3 (bob)" in slave.call("federation.report")
-    assert slave.call("user.allocate", "bob", "secret", "") == 1_600_001
+    assert slave.call("user.allocate", "bob", "a-secret", "") == 1_600_001
 
 
 def test_a_copied_database_file_of_a_master_counts_as_a_restore(zones):

@@ -131,8 +131,8 @@ def test_users_log_in_and_work_on_every_server_and_after_a_failover(zone):
         # Its own server answers as well as the zone's endpoint does.
         zones, fireedge.endpoint = fireedge.endpoint, own
         fireedge.first_page(sessions[name])
-        fireedge.call(sessions[name], "user.allocate", f"new-{name}", "secret", "core")
-        until_first_page(fireedge, f"new-{name}", "secret")
+        fireedge.call(sessions[name], "user.allocate", f"new-{name}", "a-secret", "core")
+        until_first_page(fireedge, f"new-{name}", "a-secret")
         fireedge.endpoint = zones
     assert {len(key(fireedge.var)) for fireedge in everywhere.values()} == {32}
     assert len({key(fireedge.var) for fireedge in everywhere.values()}) == 1
@@ -145,8 +145,8 @@ def test_users_log_in_and_work_on_every_server_and_after_a_failover(zone):
         if name == leader["name"]:
             continue
         fireedge.first_page(sessions[name])
-        fireedge.call(sessions[name], "user.allocate", f"later-{name}", "secret", "core")
-        until_first_page(fireedge, f"later-{name}", "secret")
+        fireedge.call(sessions[name], "user.allocate", f"later-{name}", "a-secret", "core")
+        until_first_page(fireedge, f"later-{name}", "a-secret")
 
 
 def key(var: Path) -> str:

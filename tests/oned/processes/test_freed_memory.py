@@ -14,13 +14,13 @@ def test_password_hashes_leave_no_memory_behind(tmp_path):
     zone = MixedZone(tmp_path / "zone", 1)
     zone.up()
     try:
-        zone.call("one.user.allocate", "plain", "secret", "core")
+        zone.call("one.user.allocate", "plain", "a-secret", "core")
         pid = zone.leader()["pid"]
         before = resident_bytes(pid)
         zone.call("one.zone.protectcredentials", 0)
         zone.wait_until_migrated()
         for name in ("alice", "bob", "carol"):
-            uid = zone.call("one.user.allocate", name, "secret", "core")
+            uid = zone.call("one.user.allocate", name, "a-secret", "core")
             assert "argon2id" in zone.call("one.user.info", uid)
         assert resident_bytes(pid) - before < HASH_BYTES
     finally:

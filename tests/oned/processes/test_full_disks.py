@@ -130,7 +130,7 @@ async def test_full_disks_stop_writes_and_nothing_else(tmp_path):
     async with on_small_disks(tmp_path, 3) as zone:
         ended, writes, processes = asyncio.Event(), Writes(zone), zone.processes()
         first = zone.names[0]
-        assert (await call(zone, first, "user.allocate", "ada", "a secret", "", []))[0]
+        assert (await call(zone, first, "user.allocate", "ada", "a a-secret", "", []))[0]
         async with asyncio.TaskGroup() as clients:
             for name in zone.names:
                 clients.create_task(keep_reading(name))

@@ -32,8 +32,8 @@ class Target:
         self.leader = zone.leader()
         self.status = zone.status(self.leader)
         self.admin = zone.client(self.leader)
-        self.user = "mallory:pw"
-        self.uid = self.admin.user.allocate("mallory", "pw", "", [1])
+        self.user = "mallory:password"
+        self.uid = self.admin.user.allocate("mallory", "password", "", [1])
 
     def call(self, method: str, *parameters: object) -> list:
         """The answer's array as the plain user gets it."""

@@ -62,7 +62,7 @@ def zone(tmp_path_factory):
         one = zone.client(zone.leader())
         one.host.allocate("node", "dummy", "dummy", -1)
         one.vn.allocate(NETWORK, -1)
-        one.user.allocate("ann", "secret", "core", [])
+        one.user.allocate("ann", "a-secret", "core", [])
         yield zone
     finally:
         zone.down()
@@ -95,7 +95,7 @@ def test_errors_are_found_in_a_file_and_repaired_through_the_leader(cloud):
 
 
 def test_only_oneadmin_repairs(cloud, monkeypatch, tmp_path):
-    (tmp_path / "auth").write_text("ann:secret")
+    (tmp_path / "auth").write_text("ann:a-secret")
     monkeypatch.setenv("ONE_AUTH", "auth")
     for line in ("fsck --repair", "purge-done", "show-body user --id 0"):
         assert "Only user oneadmin" in cloud.onedb(line, 255)

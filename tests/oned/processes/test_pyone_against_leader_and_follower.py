@@ -52,12 +52,12 @@ def test_life_of_a_user_a_group_and_a_document(zone, server):
     one = zone.client(server)
     name = server["name"]
     group = one.group.allocate(f"group-{name}")
-    user = one.user.allocate(f"user-{name}", "secret", "core", [group])
+    user = one.user.allocate(f"user-{name}", "a-secret", "core", [group])
     assert eventually(lambda: one.user.info(user).GID, group) == group
     one.user.update(user, 'CITY="Madrid"', 1)
     assert eventually(lambda: one.user.info(user).TEMPLATE.get("CITY"), "Madrid") == "Madrid"
 
-    theirs = zone.client(server, f"user-{name}:secret")
+    theirs = zone.client(server, f"user-{name}:a-secret")
     token = theirs.user.login(f"user-{name}", "", 60)
     with_token = zone.client(server, f"user-{name}:{token}")
     one.acl.addrule(f"{0x2_0000_0000 | group:x}", "400400000000", "8")
@@ -92,7 +92,7 @@ def test_documented_errors(zone, server):
     with pytest.raises(pyone.OneNoExistsException, match=r"Error getting document \[4711\]"):
         one.document.update(4711, "A=1", 0)
     with pytest.raises(pyone.OneInternalException, match="already taken by USER 0"):
-        one.user.allocate("oneadmin", "x", "core")
+        one.user.allocate("oneadmin", "a-secret", "core")
     with pytest.raises(pyone.OneException, match=r"\[one.zone.allocate\].* New zones can only be"):
         one.zone.allocate('NAME="other"\nENDPOINT="http://a/RPC2"')
     with pytest.raises(pyone.OneActionException, match="oneadmin cannot be deleted"):

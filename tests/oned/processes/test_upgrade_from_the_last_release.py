@@ -126,7 +126,7 @@ def test_zones_of_both_releases_federate(tmp_path, former, upgraded):
 
     def share_users(name):
         for role, zone in zones.items():
-            zone.call("user.allocate", f"{name}-{role}", "secret", "")
+            zone.call("user.allocate", f"{name}-{role}", "a-secret", "")
         federated.until(lambda: master.users() == slave.users())
         assert {f"{name}-{role}" for role in zones} <= set(slave.users())
 

@@ -81,7 +81,7 @@ def check_monitoring(one, sh):
 
 
 def check_accounting(one, sh):
-    one.vm.chown(0, one.user.allocate("ann", "secret", "core", []), -1)
+    one.vm.chown(0, one.user.allocate("ann", "a-secret", "core", []), -1)
     old, new = one.vmpool.accounting(-2, -1, -1).HISTORY
     assert (old.VM.UNAME, new.VM.UNAME, old.ETIME) == ("oneadmin", "ann", new.STIME)
     assert sh("oneacct -s 01/01/2020 -H node --csv -l UID,MEMORY") == "UID,MEMORY\n0,64M\n2,64M\n"

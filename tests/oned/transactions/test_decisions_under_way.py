@@ -70,7 +70,7 @@ def disk(database, monkeypatch):
 
 
 async def test_a_quota_does_not_outlive_its_user(one, database, disk):
-    alice = await one("user.allocate", "alice", "pw", "core")
+    alice = await one("user.allocate", "alice", "password", "core")
     gone, refused = await disk().one_after_the_other(
         one("user.delete", alice), one("user.quota", alice, 'VM=[VMS="1"]')
     )
@@ -80,7 +80,7 @@ async def test_a_quota_does_not_outlive_its_user(one, database, disk):
 
 
 async def test_nothing_is_given_to_a_user_who_goes(one, disk):
-    alice = await one("user.allocate", "alice", "pw", "core")
+    alice = await one("user.allocate", "alice", "password", "core")
     document = await one("document.allocate", "NAME=a", 7)
     _, refused = await disk().one_after_the_other(
         one("user.delete", alice), one("document.chown", document, alice, -1)
@@ -90,9 +90,9 @@ async def test_nothing_is_given_to_a_user_who_goes(one, disk):
 
 
 async def test_a_user_who_goes_creates_nothing(one, as_user, disk):
-    alice = await one("user.allocate", "alice", "pw", "core")
+    alice = await one("user.allocate", "alice", "password", "core")
     _, refused = await disk().one_after_the_other(
-        one("user.delete", alice), as_user("alice:pw")("document.allocate", "NAME=a", 7)
+        one("user.delete", alice), as_user("alice:password")("document.allocate", "NAME=a", 7)
     )
     assert isinstance(refused, pyone.OneAuthenticationException)
 

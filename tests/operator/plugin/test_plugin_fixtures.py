@@ -114,8 +114,8 @@ async def test_explain_plans_fixtures_and_writes_nothing(run, server):
     world.set("OneTemplate", "old", attributes={"CPU": 1})
     world.set("OneCluster", "same")
     await world.until_in_sync()
-    world.one("user.allocate", "alice", "hers", "core", [1])
-    world.set_secret("onezone-alice", username="alice", password="hers")
+    world.one("user.allocate", "alice", "hers-word", "core", [1])
+    world.set_secret("onezone-alice", username="alice", password="hers-word")
     writes = world.zone_writes
     manifests = [
         manifest("OneTemplate", "old", attributes={"CPU": 2}, permissions="640"),

@@ -47,8 +47,8 @@ class Owner:
     def __post_init__(self) -> None:
         world, name = self.world, self.name
         furnish(world)
-        self.uid = world.one("user.allocate", name, "secret", "")
-        world.set_secret(name, username=name, password="secret")
+        self.uid = world.one("user.allocate", name, "a-secret", "")
+        world.set_secret(name, username=name, password="a-secret")
         self.template = world.one("template.allocate", f"NAME = {name}{TEMPLATE}")
         world.one("template.chmod", self.template, *USE_FOR_ALL)
 

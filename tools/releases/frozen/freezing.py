@@ -28,7 +28,7 @@ SCRATCH = Path("/tmp/onezone-frozen")  # noqa: S108
 _SINCE = {"hosts": (0, 2), "archive": (0, 3), "federation": (0, 4), "sealing": (0, 6)}
 _FIRST_PORT = 7000
 _QUIET_SECONDS = 4
-_TENANTS = ("alice:secret", "alice:wrong", "bob:secret", "carol:secret")
+_TENANTS = ("alice:a-secret", "alice:wrong", "bob:a-secret", "carol:a-secret")
 
 
 class _Administrator(Client):
@@ -209,10 +209,10 @@ def _freeze_federation(release: _Release) -> dict[str, Any]:
         slave.run("onezone", "federation", "join", token, *auth)
         if refusals := east.fill(Path(__file__).with_name("in_a_slave.txt")):
             raise BenchmarkError("\n".join(refusals))
-        record = {"slave": east.record("alice:secret", f"alice:{east.ids['token']}")}
-        record["master"] = west.record("alice:secret")
+        record = {"slave": east.record("alice:a-secret", f"alice:{east.ids['token']}")}
+        record["master"] = west.record("alice:a-secret")
         slave.stop("server-0")
-        west.call("user.allocate", "late", "secret", "core")
+        west.call("user.allocate", "late", "a-secret", "core")
         master.stop("server-0")
     zones.pack(directory, release.folder / "federation.tar.xz")
     return record

@@ -103,6 +103,8 @@ def _meaning(name: str, kind: kinds.Kind, value: Any) -> object:
         return sorted(value)
     if isinstance(kind, Location):
         return text.removeprefix("file://").rstrip("/")
+    if isinstance(kind, kinds.PasswordLength) and value == kinds.PASSWORD_LENGTH_MIN:
+        return "1"  # the default in 0.7
     if kind is RANK:
         return re.findall(r'"[^"]*"|[\w.]+|\S', text)
     return text.lower() if name in _ANY_CASE else text

@@ -46,6 +46,14 @@ class Kind(Protocol):
 
 PORT = Integer(1, 65535)
 MILLISECONDS = Integer(1)
+PASSWORD_LENGTH_MIN = 8
+
+
+class PasswordLength(Integer):
+    """A number of characters, raised to the minimum. Earlier releases shipped files with 1."""
+
+    def parse(self, text: str) -> int:
+        return max(super().parse(text), PASSWORD_LENGTH_MIN)
 
 
 @dataclass(frozen=True, slots=True)

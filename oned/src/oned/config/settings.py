@@ -425,7 +425,9 @@ class Config:
     audit: AuditSettings = section("AUDIT", AuditSettings)
     oidc: OidcSettings = section("OIDC", OidcSettings)
     cloud_metrics: CloudMetricsSettings = section("CLOUD_METRICS", CloudMetricsSettings)
-    min_password_length: int = lenient("MIN_PASSWORD_LENGTH", types.Integer(1, 64), 1)
+    min_password_length: int = lenient(
+        "MIN_PASSWORD_LENGTH", kinds.PasswordLength(1, 64), kinds.PASSWORD_LENGTH_MIN
+    )
     strict_token_expiry: bool = lenient("STRICT_TOKEN_EXPIRY", types.BOOLEAN, False)
 
     @property

@@ -239,8 +239,8 @@ class OneZoneSpec(Model):
     keys with one_key, in the whole federation. No server restarts. Unsetting it undoes nothing."""
 
     min_password_length: Annotated[int, Field(ge=1, le=64)] | None = None
-    """Characters that a new password needs; existing ones keep working. A change restarts the
-    servers one by one."""
+    """Characters that a new password needs; existing ones keep working. Absent or lower: 8. A
+    change restarts the servers one by one."""
 
     strict_token_expiry: bool | None = None
     """Tokens that an expiring login token creates expire with it, and it cannot change its user's

@@ -24,7 +24,7 @@ def driver(known, request):
     for name in ("lead", "peer", "local", "admin"):
         groups = (0, TEAM) if name == "admin" else (TEAM,)
         driver = "core" if name == "local" else request.param
-        known(ONEADMIN, "one.user.allocate", name, name, driver, groups)
+        known(ONEADMIN, "one.user.allocate", name, f"word-of-{name}", driver, groups)
     known(ONEADMIN, "one.group.addadmin", TEAM, LEAD)
     return request.param
 
@@ -36,17 +36,17 @@ def session(known, uid, *, is_verified=True):
 def test_no_credential_escapes_the_provider(known):
     known(ONEADMIN, "one.group.addadmin", TEAM, LOCAL)
     for uid, method, *arguments in [
-        (LEAD, "chauth", LEAD, "core", "secret"),
+        (LEAD, "chauth", LEAD, "core", "a-secret"),
         (LEAD, "chauth", LEAD, "public", ""),
-        (LEAD, "chauth", PEER, "core", "secret"),
-        (LEAD, "allocate", "spare", "secret", "", ()),
-        (LEAD, "passwd", LOCAL, "secret"),
+        (LEAD, "chauth", PEER, "core", "a-secret"),
+        (LEAD, "allocate", "spare", "a-secret", "", ()),
+        (LEAD, "passwd", LOCAL, "a-secret"),
         (LEAD, "login", "local", "", -1, -1),
         (LEAD, "login", "peer", "", 60, -1),
-        (LOCAL, "chauth", LEAD, "core", "secret"),
-        (ADMIN, "chauth", ADMIN, "core", "secret"),
+        (LOCAL, "chauth", LEAD, "core", "a-secret"),
+        (ADMIN, "chauth", ADMIN, "core", "a-secret"),
         (ADMIN, "chauth", ADMIN, "oidc", "another"),
-        (ADMIN, "chauth", PEER, "core", "secret"),
+        (ADMIN, "chauth", PEER, "core", "a-secret"),
     ]:
         with pytest.raises(Failure, match="provider"):
             known(session(known, uid), f"one.user.{method}", *arguments)
@@ -57,9 +57,9 @@ def test_ordinary_administration_is_allowed(known):
     admin = session(known, ADMIN)
     assert known(lead, "one.user.allocate", "colleague", "", "ldap", ()) == ADMIN + 1
     assert known(lead, "one.user.enable", LOCAL, False) == LOCAL
-    assert known(admin, "one.user.passwd", LOCAL, "secret") == LOCAL
+    assert known(admin, "one.user.passwd", LOCAL, "a-secret") == LOCAL
     assert known(admin, "one.user.chauth", PEER, "oidc", "another") == PEER
-    assert known(ONEADMIN, "one.user.chauth", PEER, "core", "secret") == PEER
+    assert known(ONEADMIN, "one.user.chauth", PEER, "core", "a-secret") == PEER
 
 
 def test_a_session_that_the_provider_has_not_verified_starts_no_access(known):
@@ -127,7 +127,7 @@ def test_groups_can_be_taken_away_by_hand_but_not_given(known):
 def former(driver):
     """Return a zone of release 0.5's level, whose user 2 has a provider and is an administrator."""
     zone = Known(Level.FITNESS)
-    zone(ONEADMIN, "one.user.allocate", "carol", "carol", driver, (0,))
+    zone(ONEADMIN, "one.user.allocate", "carol", "a-secret", driver, (0,))
     return zone
 
 

@@ -14,7 +14,7 @@ from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 
 @pytest.fixture
 def alice(known):
-    return known(ONEADMIN, "one.user.allocate", "alice", "secret", "core", ())
+    return known(ONEADMIN, "one.user.allocate", "alice", "a-secret", "core", ())
 
 
 @pytest.mark.parametrize("how", [0, 1])
@@ -46,12 +46,12 @@ def test_a_renewed_token_keeps_its_group(known, alice):
     def login(token, period, *egid):
         return known(ONEADMIN, "one.user.login", "alice", token, period, *egid or (-1,))
 
-    login("mine", 10, 1)
+    login("mine-word", 10, 1)
     ((_, _, first),) = tokens()
-    assert login("mine", 100) == "mine"
-    assert tokens() == [("mine", 1, first + 90)]
-    login("here", -1, 1)
-    assert [token for token, *_ in tokens()] == ["here", "mine"]
+    assert login("mine-word", 100) == "mine-word"
+    assert tokens() == [("mine-word", 1, first + 90)]
+    login("here-word", -1, 1)
+    assert [token for token, *_ in tokens()] == ["here-word", "mine-word"]
 
 
 def test_an_update_names_other_drivers(known):

@@ -16,7 +16,7 @@ def test_a_repeated_group_is_loaded_once(known):
     queries, rows = [], known.rows
     known.rows = lambda sql, *more: queries.append(sql) or rows(sql, *more)
     with pytest.raises(Failure, match="Not authorized"):
-        known(ALICE, "one.user.allocate", "bob", "pw", "core", (1,) * 1000)
+        known(ALICE, "one.user.allocate", "bob", "password", "core", (1,) * 1000)
     assert sum("group_pool" in sql for sql in queries) == 1
 
 

@@ -121,7 +121,7 @@ def test_a_large_zone_costs_as_much_as_an_empty_one(zone, large):
         (ALICE, "one.vm.action", "terminate", 0),
         (ALICE, "one.image.allocate", text("NAME=new PATH=/var/tmp/a"), 1, False),
         (ONEADMIN, "one.host.allocate", "node2", "dummy", "dummy", -1),
-        (ONEADMIN, "one.user.allocate", "carol", "pw", "core", ()),
+        (ONEADMIN, "one.user.allocate", "carol", "password", "core", ()),
         (ONEADMIN, "one.vn.rename", 0, "wan"),
     ):
         for cost, usual in zip(large.cost(*call), zone.cost(*call), strict=True):

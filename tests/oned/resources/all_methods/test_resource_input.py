@@ -260,11 +260,11 @@ def test_a_users_settings_work_as_meant(inventory):
 
 
 def test_a_user_with_an_unsupported_driver_is_marked(known):
-    oid = known(ONEADMIN, "one.user.allocate", "ann", "secret", "x509", ())
+    oid = known(ONEADMIN, "one.user.allocate", "ann", "a-secret", "x509", ())
     assert "not supported yet" in User.load(known, oid).template.get("AUTH_WARNING")
-    known(ONEADMIN, "one.user.chauth", oid, "Core", "secret")
+    known(ONEADMIN, "one.user.chauth", oid, "Core", "a-secret")
     user = User.load(known, oid)
-    assert (user.driver, user.password) == ("core", stored_password("core", "secret"))
+    assert (user.driver, user.password) == ("core", stored_password("core", "a-secret"))
     assert "AUTH_WARNING" not in user.template
 
 

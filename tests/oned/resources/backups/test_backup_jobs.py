@@ -30,7 +30,7 @@ class Jobs(Backups):
         return self(ALICE, f"one.backupjob.{verb}", *arguments)
 
     def tenant(self, name):
-        uid = self.admin("user.allocate", name, "secret", "", [1])
+        uid = self.admin("user.allocate", name, "a-secret", "", [1])
         return Caller(uid, 1, name, "users", frozenset({1}), umask=0o177)
 
     def give(self, user, *vms):

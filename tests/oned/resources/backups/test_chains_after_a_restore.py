@@ -139,12 +139,12 @@ def test_any_later_history_comes_back(zone, monkeypatch, seed):
 @pytest.mark.parametrize("is_known", [True, False])
 def test_the_backups_of_a_vm_that_came_and_went_never_go_to_a_stranger(zone, is_known):
     saved, vm = zone.save(), zone.boot()
-    later_user = zone.admin("user.allocate", "carol", "secret", "core", ())
+    later_user = zone.admin("user.allocate", "carol", "a-secret", "core", ())
     if not is_known:
         zone.admin("vm.chown", vm, later_user, -1)
     zone.back_up(vm)
     zone.restore(saved)
-    assert zone.admin("user.allocate", "dave", "secret", "core", ()) == later_user
+    assert zone.admin("user.allocate", "dave", "a-secret", "core", ()) == later_user
     zone.survey()
     (line,) = zone.decide(chains.preview, *chains.differences(zone, vm))
     assert line.endswith(f"is new; add it for {'alice' if is_known else 'oneadmin'}")

@@ -22,7 +22,7 @@ def addresses(network):
 @pytest.fixture(scope="module")
 def zone():
     with closing(Known()) as made:
-        made(ONEADMIN, "one.user.allocate", "alice", "secret", "core", [])
+        made(ONEADMIN, "one.user.allocate", "alice", "a-secret", "core", [])
         made(ONEADMIN, "one.vn.allocate", text(NETWORK), -1)
         made(ONEADMIN, "one.vn.chmod", 0, 1, 1, 0, 1, 0, 0, 1, 0, 0)
         made(ONEADMIN, "one.vn.hold", 0, text("LEASES=[IP=10.0.1.4]"))

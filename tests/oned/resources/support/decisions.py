@@ -78,7 +78,7 @@ class Known:
         self.write(
             at_level(
                 bootstrap_change(
-                    oneadmin=("oneadmin", "pw"),
+                    oneadmin=("oneadmin", "password"),
                     serveradmin_password="secret",
                     zone_endpoint="http://localhost:2633/RPC2",
                     server=None,

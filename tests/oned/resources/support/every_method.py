@@ -39,7 +39,7 @@ def arguments(method) -> list:
 def fill(known):
     for name in ("lab", "other"):
         known(ONEADMIN, "one.group.allocate", name)
-    known(ONEADMIN, "one.user.allocate", "alice", "secret", "core", ())
+    known(ONEADMIN, "one.user.allocate", "alice", "a-secret", "core", ())
     known(ONEADMIN, "one.host.allocate", "node-1", "kvm", "kvm", -1)
     known(ONEADMIN, "one.cluster.allocate", "rack")
     known(ONEADMIN, "one.document.allocate", TemplateArgument.parse("NAME=a"), 7)

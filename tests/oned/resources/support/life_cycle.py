@@ -43,7 +43,7 @@ class Cloud:
 
     def _furnish(self) -> None:
         known = self.known
-        self.admin("user.allocate", "alice", "secret", "core", ())
+        self.admin("user.allocate", "alice", "a-secret", "core", ())
         self.admin("datastore.update", 1, TemplateArgument.parse("BRIDGE_LIST=store"), 1)
         known.decide(measurements.record, 1, {"outcome": "done", "space": SPACE})
         for name in ("node-0", "node-1"):

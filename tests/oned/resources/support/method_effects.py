@@ -21,7 +21,7 @@ CREATIONS = {
     "marketapp": APP,
     "secgroup": "secgroup.allocate NAME=new",
     "template": "template.allocate 'NAME=new CPU=1 MEMORY=1'",
-    "user": "user.allocate new secret core",
+    "user": "user.allocate new a-secret core",
     "vdc": "vdc.allocate NAME=new",
     "vm": "vm.allocate 'NAME=new CPU=1 MEMORY=1'",
     "vmgroup": "vmgroup.allocate 'NAME=new ROLE=[NAME=a]'",
@@ -106,10 +106,10 @@ CHANGES = [
     (f"{_TEAM}; user.chgrp 2 100", "user.info 2", "GNAME", "team"),
     (f"{_TEAM}; user.move 2 100 -1", "user.info 2", "GNAME", "team"),
     ("vm.chown 1 2 1; user.handover 2 0 0", "vm.info 1", "UNAME", "oneadmin"),
-    ("user.chauth 2 public secret", "user.info 2", "AUTH_DRIVER", "public"),
+    ("user.chauth 2 public a-secret", "user.info 2", "AUTH_DRIVER", "public"),
     ("user.enable 2 no", "user.info 2", "ENABLED", "0"),
     ("user.login alice '' 60 1", "user.info 2", "LOGIN_TOKEN/EXPIRATION_TIME", "1700000060"),
-    ("user.passwd 2 abc", "user.info 2", "substring(PASSWORD, 1, 16)", "ba7816bf8f01cfea"),
+    ("user.passwd 2 password", "user.info 2", "substring(PASSWORD, 1, 16)", "5e884898da280471"),
     ("user.quota 2 VM=[VMS=7]", "user.info 2", "VM_QUOTA/VM/VMS", "7"),
     *(
         effect

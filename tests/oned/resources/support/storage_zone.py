@@ -17,7 +17,7 @@ BOB = replace(ALICE, uid=3, uname="bob")
 def prepared(known):
     """With two users, and a storage host for datastore 1."""
     for user in (ALICE, BOB):
-        known(ONEADMIN, "one.user.allocate", user.uname, "secret", "core", ())
+        known(ONEADMIN, "one.user.allocate", user.uname, "a-secret", "core", ())
     configure(known, "BRIDGE_LIST=nas")
     return known
 

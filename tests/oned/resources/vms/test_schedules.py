@@ -150,7 +150,9 @@ def test_a_busy_vm_is_no_error(zone):
 def test_the_owners_actions_follow_the_vm(zone):
     zone.add("ACTION=reboot, TIME=+0", replace(ALICE, restricted=True))
     zone.add("ACTION=poweroff, TIME=+9", ONEADMIN)
-    carol = zone.admin("user.allocate", "carol", "secret", "", [zone.admin("group.allocate", "c")])
+    carol = zone.admin(
+        "user.allocate", "carol", "a-secret", "", [zone.admin("group.allocate", "c")]
+    )
     zone.admin("vm.chown", 0, carol, -1)
     zone.admin("user.enable", ALICE.uid, False)
     assert [(it.uid, it.egid) for it in SCHEDULES.find(zone.known)] == [(OWNER, -1), (0, -1)]

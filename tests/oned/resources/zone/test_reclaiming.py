@@ -222,7 +222,7 @@ def test_a_backup_waits_for_an_owner_that_a_federation_may_return(tmp_path):
     with closing(RestoredBackups(tmp_path)) as zone:
         zone.boot("")
         saved = zone.save()
-        zone.admin("vm.chown", 0, zone.admin("user.allocate", "dana", "secret", "core", []), -1)
+        zone.admin("vm.chown", 0, zone.admin("user.allocate", "dana", "a-secret", "core", []), -1)
         zone.back_up()
         zone.restore(saved)
         zone.survey()

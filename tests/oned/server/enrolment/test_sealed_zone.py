@@ -116,7 +116,7 @@ def first(machine, tmp_path):
     server.start()
     (tmp_path / "trusted").mkdir()
     shutil.copy(server.etc / "tls/ca.crt", tmp_path / "trusted")
-    server.succeeds("oneuser", "create", "alice", "secret")
+    server.succeeds("oneuser", "create", "alice", "a-secret")
     return server
 
 
@@ -153,7 +153,9 @@ def test_a_followers_backup_and_the_key_bring_the_zone_back(first, machine, tmp_
     new.start()
     second = machine("second")
     second.join(new)
-    assert "alice" in second.succeeds("oneuser", "show", "--user", "alice", "--password", "secret")
+    assert "alice" in second.succeeds(
+        "oneuser", "show", "--user", "alice", "--password", "a-secret"
+    )
     assert "Warning" not in second.succeeds("onedb", "backup", file, "--force")
     second.succeeds("onedb", "unseal", file, "--recovery-key", key, "--to", tmp_path / "opened")
     assert (tmp_path / "opened/ca/ca.key").read_bytes() == identity["etc/ca/ca.key"]
@@ -187,7 +189,7 @@ def test_an_empty_machine_finds_the_newest_of_its_nightly_backups(first, machine
     key, new = tmp_path / "recovery.key", machine("new")
     first.succeeds("onedb", "seal", "--new-key", key)
     first.succeeds("onedb", "backup", tmp_path / "old.bck")
-    first.succeeds("oneuser", "create", "bob", "secret")
+    first.succeeds("oneuser", "create", "bob", "a-secret")
     first.succeeds("onedb", "backup", new.var / "backups/newest.bck")
     shutil.copy(tmp_path / "old.bck", new.var / "backups")
     (new.var / "backups/cut.bck").write_bytes((tmp_path / "old.bck").read_bytes()[:-1])
@@ -266,7 +268,7 @@ def test_one_auth_of_the_caller_is_not_mistaken_for_the_servers(first, machine, 
     key, whole, partial = (tmp_path / name for name in ("key", "whole.bck", "partial.bck"))
     own = tmp_path / "home/auth"
     own.parent.mkdir()
-    own.write_text("alice:secret\n")
+    own.write_text("alice:a-secret\n")
     zone_key = (first.var / ".one/one_key").read_bytes()
     first.succeeds("onezone", "protect-credentials")
     first.succeeds("onedb", "seal", "--new-key", key)

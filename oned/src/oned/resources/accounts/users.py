@@ -194,13 +194,13 @@ def _passwd(call: Call, oid: int, password: str) -> int:
 def _password_fault(call: Call, driver: str, password: str) -> str | None:
     """Return why a new password is invalid for this driver, or None.
 
-    Other drivers than ``core`` store a key or an identity, which has no spaces and no minimum.
+    Other drivers than ``core`` store a key or an identity, which has no spaces. Only a secret has a
+    minimum length.
     """
-    if driver == CORE_DRIVER:
-        return names.check_password(password, call.config.min_password_length)
-    if " " in password:
+    if driver != CORE_DRIVER and " " in password:
         return "Invalid password, character ' ' is not allowed"
-    return names.check_password(password)
+    is_secret = driver in (CORE_DRIVER, "server_cipher")
+    return names.check_password(password, call.config.min_password_length if is_secret else 1)
 
 
 def _set_password(call: Call, user: User, password: str) -> None:

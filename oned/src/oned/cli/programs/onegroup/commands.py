@@ -48,7 +48,7 @@ def create(
 
     Its members may create resources, and have the views of Sunstone for users:
         onegroup create web
-        onegroup create web -r TEMPLATE+VM -u ann -p secret
+        onegroup create web -r TEMPLATE+VM -u ann -p her-password
     """
     name = group_name or name
     if not name:

@@ -12,7 +12,7 @@ import msgspec
 from oned.model import standby
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import protection
-from oned.model.accounts.users import CORE_DRIVER, User
+from oned.model.accounts.users import CORE_DRIVER, User, stored_password
 from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import action_error
@@ -27,14 +27,16 @@ from oned.resources.federation import rebuilds
 def _reset(call: Call, _server: str, name: str, password: str, removes_factor: bool) -> int:
     """Give oneadmin the driver ``core`` and this password, delete its tokens, and return its ID.
 
-    ``name`` must be oneadmin's. MIN_PASSWORD_LENGTH does not apply, because the password in a
-    server's one_auth may be older than that setting. ``_server`` is only for the audit record.
+    ``name`` must be oneadmin's. MIN_PASSWORD_LENGTH applies unless oneadmin has this password
+    already. ``_server`` is only for the audit record.
     """
     user = call.load(User, ONEADMIN)
     if name != user.name:
         raise action_error(f"one_auth must hold {user.name}:PASSWORD, not another user's login")
-    if fault := names.check_password(password):
-        raise action_error(fault)
+    fault = names.check_password(password, call.config.min_password_length)
+    digest = stored_password(CORE_DRIVER, password)
+    if fault and not password_hashes.matches_digest(call, user.password, digest):
+        raise action_error(f"{fault}. Write another one into one_auth")
     user.driver = CORE_DRIVER
     user.set_password(password)
     if removes_factor:
