@@ -9,7 +9,8 @@ import pytest
 
 from oned.api.server import ApiServer
 from oned.config.settings import ApiTlsSettings
-from oned.net import pki, tls
+from oned.net import pki
+from oned.net.api_certificates import ApiCertificates
 
 
 def call(method, *parameters, header=""):
@@ -36,8 +37,7 @@ async def test_every_kind_of_response(database, config, tmp_path, *, seconds, is
     pki.issue_api(pki.create_authority(tmp_path / "ca"), hosts=["127.0.0.1"], directory=tmp_path)
     files = [tmp_path / name for name in ("tls.crt", "tls.key", "ca.crt")]
     config = replace(config, api_tls=ApiTlsSettings(*files, allows_http=True, hsts_seconds=seconds))
-    certificates = tls.Certificates("api", files, lambda: tls.load_api(*files))
-    server = ApiServer(database, config, certificates=certificates)
+    server = ApiServer(database, config, certificates=ApiCertificates(config))
     context = ssl.create_default_context(cafile=files[2]) if is_tls else None
     await server.start()
     try:

@@ -30,7 +30,7 @@ def differing(first, second):
         ("RAFT = [ AUTO_TRANSFER = NO ]", "RAFT/AUTO_TRANSFER"),
         ('VM_USE_OPERATIONS = "reboot"', "VM_USE_OPERATIONS"),
         ('ARCHIVE = [ LOCATION = "/archive" ]', "ARCHIVE"),
-        ('API_TLS = [ CERTIFICATE = "/a", KEY = "/b" ]', "API_TLS"),
+        ('TLS_PROXIES = "192.0.2.1"', "TLS_PROXIES"),
     ],
 )
 def test_a_setting_that_decides_calls_is_named(text, name):

@@ -56,7 +56,7 @@ def test_shipped_file_gives_every_attribute():
         assert setting.name in given
         if hasattr(setting, "settings"):
             items = {item.metadata[METADATA].name for item in fields(setting.settings)}
-            assert set(given.vector(setting.name)) == items
+            assert set(given.vector(setting.name)) == items - {"ALLOW_HTTP"}  # only for upgrades
 
 
 def test_empty_file_gives_the_defaults():

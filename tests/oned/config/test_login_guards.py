@@ -32,7 +32,7 @@ HSTS = attrgetter("api_tls.hsts_seconds")
         (f"{TLS}, HSTS_MAX_AGE=0, HSTS_MAX_AGE=9]", HSTS, 3600),
         (f"{TLS}, HSTS=600]", HSTS, 600),
         (f"{TLS}] HSTS_MAX_AGE=600", HSTS, 600),
-        ("HSTS_MAX_AGE=600", attrgetter("api_tls"), None),
+        ("HSTS_MAX_AGE=600", HSTS, 600),
     ],
 )
 def test_the_strictest_number_applies(text, read, expected):

@@ -30,9 +30,9 @@ from oned.base.clock_and_rng import SYSTEM, Sources
 from oned.base.errors import StorageError
 from oned.config import Config
 from oned.model.calls.registry import Registry
+from oned.net.api_certificates import ApiCertificates
 from oned.net.http import HstsRequest, continuing
 from oned.net.listener import Listener
-from oned.net.tls import Certificates
 from oned.node.call_channel import CallChannel
 from oned.resources.catalogue import all_methods
 from oned.transactions.database import ReplicatedDatabase
@@ -96,7 +96,7 @@ class ApiServer:
         metrics: Metrics | None = None,
         registry: Registry | None = None,
         forwarder: Forwarder | None = None,
-        certificates: Certificates | None = None,
+        certificates: ApiCertificates | None = None,
         keys: Sequence[Path] = (),
         call_channel: CallChannel | None = None,
     ) -> None:
@@ -106,7 +106,9 @@ class ApiServer:
         self.certificates = certificates
         self.on_cleartext: Callable[[Hashable], None] | None = None
         self._forwarder = forwarder or Forwarder(
-            context=None if certificates is None else certificates.client
+            context=certificates.own.client
+            if certificates and config.names_api_certificate
+            else None
         )
         services = Services(database, config, sources=sources, keys=keys, metrics=metrics)
         self._turns = services.turns
@@ -178,8 +180,8 @@ class ApiServer:
             most=min(limits.max_conn, descriptors // 2),
             most_by_address=limits.max_conn_per_address,
             context=None if self.certificates is None else self.certificates.server,
-            allows_plain=tls is not None and tls.allows_http,
-            hsts_seconds=tls.hsts_seconds if tls else 0,
+            allows_plain=self._config.keeps_plain_http,
+            hsts_seconds=tls.hsts_seconds,
             on_cleartext=self.on_cleartext,
             rejected=self._rejected,
             until_due=self._turns.until_due,
@@ -201,7 +203,7 @@ class ApiServer:
             "listening for calls",
             address=self._config.listen_address,
             port=self.port,
-            scheme="http and https" if tls and tls.allows_http else self._config.api_scheme,
+            scheme="http and https" if self._config.keeps_plain_http else self._config.api_scheme,
         )
 
     async def follow_membership(self) -> None:

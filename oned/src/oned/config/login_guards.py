@@ -61,9 +61,6 @@ def fail_closed(values: dict[str, Any], attributes: Template, findings: Findings
             continue
         config = Config(**values)
         holder = getattr(config, guard.holder) if guard.holder else config
-        if holder is None:
-            findings.slip(mentions[0][0], f"{label} is set outside its section", is_hazard=True)
-            continue
         declared = next(item for item in fields(holder) if item.name == guard.field)
         current = getattr(holder, guard.field)
         readings = [(line, _read(declared.metadata[METADATA], text)) for line, text in mentions]

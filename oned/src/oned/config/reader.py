@@ -25,6 +25,7 @@ from oned.config.settings import (
     DEFAULT_RESTRICTED,
     ENCRYPTED_SUFFIX,
     RESTRICTED_SUFFIX,
+    ApiTlsSettings,
     Config,
 )
 from oned.template import Template, Vector
@@ -48,6 +49,7 @@ _SERVER_ID = re.compile(
 _FREE_TEXT = kinds.Text()
 _NAME = kinds.Text(required=True)
 
+_UNNAMED = Path("oned.conf")
 _PACKAGED = Path(__file__).with_name("oned.conf")
 _DRIVERS = Path(__file__).with_name("drivers.conf")
 
@@ -91,12 +93,13 @@ def load_config(path: Path, environ: Mapping[str, str] | None = None) -> Config:
 
 
 def parse_config(
-    text: str, *, path: Path = Path("oned.conf"), environ: Mapping[str, str] | None = None
+    text: str, *, path: Path = _UNNAMED, environ: Mapping[str, str] | None = None
 ) -> Config:
     """Parse and validate the text of an oned.conf.
 
-    ``path`` is not read: it is named in messages, and stored in the result. If ``environ`` has
-    ONE_LOCATION, the default of PEER/DIRECTORY is below that directory.
+    ``path`` is not read: it is named in messages, and stored in the result. The default files of
+    API_TLS are beside it. If ``environ`` has ONE_LOCATION, the default of PEER/DIRECTORY is below
+    that directory.
 
     Raises:
         ConfigError: the syntax or a value is invalid, or settings conflict.
@@ -141,6 +144,7 @@ def parse_config(
         path=path,
     )
     _check(config, reader)
+    config = replace(config, api_tls=_with_default_files(config, reader))
     location = (environ or {}).get("ONE_LOCATION")
     if location and not reader.given("PEER", "DIRECTORY"):
         peer = replace(config.peer, directory=Path(location) / "etc" / "peers")
@@ -336,6 +340,21 @@ class _Reader:
         if name.endswith((RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)):
             return f"the list of one of {', '.join(guards.RESOURCES)}"
         return names.closest(name, self.known)
+
+
+def _with_default_files(config: Config, reader: _Reader) -> ApiTlsSettings:
+    """Return API_TLS with the files that it does not name in ``tls/`` beside oned.conf.
+
+    A certificate that is named without a CA is verified with the system's CAs.
+    """
+    folder = (DEFAULT_PATH if config.path is _UNNAMED else config.path).absolute().with_name("tls")
+    defaults: dict[str, tuple[str, Any]] = {
+        "CERTIFICATE": ("certificate", folder / "tls.crt"),
+        "KEY": ("key", folder / "tls.key"),
+        "CA": ("authority", None if config.names_api_certificate else folder / "ca.crt"),
+    }
+    missing = dict(pair for item, pair in defaults.items() if not reader.given("API_TLS", item))
+    return replace(config.api_tls, **missing)
 
 
 def _check(config: Config, reader: _Reader) -> None:

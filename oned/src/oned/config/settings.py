@@ -217,14 +217,16 @@ class PeerSettings:
 
 @dataclass(frozen=True, slots=True)
 class ApiTlsSettings:
-    """API_TLS: if given, the API port serves HTTPS.
+    """API_TLS: the certificate with which the API port serves HTTPS.
+
+    Files that oned.conf does not name are in ``tls/`` beside it.
 
     Attributes:
         certificate: PEM file of the certificate and its chain.
         key: PEM file of its private key.
-        authority: PEM file of the CAs of the other servers' certificates; those of the system when
-            None.
-        allows_http: the port serves plain HTTP as well, while a zone changes its protocol.
+        authority: PEM file of the CAs that clients verify it with. None, for those of the system,
+            if oned.conf names only the certificate.
+        allows_http: see ``Config.keeps_plain_http``.
         hsts_seconds: how long browsers are told to use only HTTPS; 0 sends no such header.
         names: further names and addresses of the zone, for the certificates that its CA issues.
     """
@@ -233,8 +235,10 @@ class ApiTlsSettings:
         single("CERTIFICATE", kinds.Directory(), Path("/etc/one/tls/tls.crt"))
     )
     key: Path = per_server(single("KEY", kinds.Directory(), Path("/etc/one/tls/tls.key")))
-    authority: Path | None = per_server(single("CA", kinds.OptionalPath(), None))
-    allows_http: bool = lenient("ALLOW_HTTP", types.BOOLEAN, False)
+    authority: Path | None = per_server(
+        single("CA", kinds.OptionalPath(), Path("/etc/one/tls/ca.crt"))
+    )
+    allows_http: bool = per_server(lenient("ALLOW_HTTP", types.BOOLEAN, False))
     hsts_seconds: int = lenient("HSTS_MAX_AGE", types.Integer(0), 0)
     names: tuple[str, ...] = lenient("NAMES", kinds.Hosts(), ())
 
@@ -357,7 +361,7 @@ class Config:
     mac_prefix: str = single("MAC_PREFIX", kinds.MAC_PREFIX, "02:00")
     default_umask: int = single("DEFAULT_UMASK", kinds.Umask(), 0o177)
     enable_other_permissions: bool = single("ENABLE_OTHER_PERMISSIONS", types.BOOLEAN, True)
-    api_tls: ApiTlsSettings | None = optional("API_TLS", ApiTlsSettings, "CERTIFICATE", "KEY")
+    api_tls: ApiTlsSettings = section("API_TLS", ApiTlsSettings)
     api_list_order: str = single("API_LIST_ORDER", types.Choice("DESC", "ASC"), "DESC")
     document_quota: DocumentQuotaSettings = section("DOCUMENT_QUOTA", DocumentQuotaSettings)
     datastore_location: Path = single(
@@ -422,6 +426,9 @@ class Config:
     trusted_proxies: tuple[IPv4Network | IPv6Network, ...] = lenient(
         "TRUSTED_PROXIES", kinds.Networks(), ()
     )
+    tls_proxies: tuple[IPv4Network | IPv6Network, ...] = lenient(
+        "TLS_PROXIES", kinds.Networks(), ()
+    )
     audit: AuditSettings = section("AUDIT", AuditSettings)
     oidc: OidcSettings = section("OIDC", OidcSettings)
     cloud_metrics: CloudMetricsSettings = section("CLOUD_METRICS", CloudMetricsSettings)
@@ -431,12 +438,22 @@ class Config:
     strict_token_expiry: bool = lenient("STRICT_TOKEN_EXPIRY", types.BOOLEAN, False)
 
     @property
+    def names_api_certificate(self) -> bool:
+        """Whether oned.conf sets API_TLS/CERTIFICATE."""
+        return "CERTIFICATE" in (self.attributes.vector("API_TLS") or ())
+
+    @property
+    def keeps_plain_http(self) -> bool:
+        """Whether release 0.7 served plain HTTP with these settings. Level 9 ends that."""
+        return self.api_tls.allows_http or not self.names_api_certificate
+
+    @property
     def api_scheme(self) -> str:
         """The scheme of this server's URLs: "https" if it serves only HTTPS, and otherwise "http".
 
         If it serves both protocols, HTTP is preferred, because peers may lack its CA certificate.
         """
-        return "http" if self.api_tls is None or self.api_tls.allows_http else "https"
+        return "http" if self.keeps_plain_http else "https"
 
     @property
     def ldap_file(self) -> Path:

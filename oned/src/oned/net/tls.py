@@ -88,17 +88,22 @@ class Certificates:
 
     Args:
         which: ``api`` or ``peer``, for logs and metrics.
-        files: the files to watch.
+        files: the files to watch, the certificate first.
         load: reads and validates them.
+        is_optional: begin without a certificate if they are missing or invalid.
 
     Raises:
         PeerError: the files are invalid now. Later, invalid files are only logged and ignored.
     """
 
-    def __init__(self, which: str, files: tuple[Path, ...], load: Callable[[], Material]) -> None:
-        """Load the certificate of the port ``which`` with ``load``, and note the ``files`` to
-        watch.
-        """
+    def __init__(
+        self,
+        which: str,
+        files: tuple[Path, ...],
+        load: Callable[[], Material],
+        *,
+        is_optional: bool = False,
+    ) -> None:
         self.which = which
         self.server = Renewable(ssl.PROTOCOL_TLS_SERVER)
         self.client = Renewable(ssl.PROTOCOL_TLS_CLIENT)
@@ -106,7 +111,13 @@ class Certificates:
         self._load = load
         self._seen = self._signature()
         self._refused = ""
-        self._material = load()
+        try:
+            self._material = load()
+        except PeerError as error:
+            if not is_optional:
+                raise
+            self._material = _no_material()
+            self._refused = str(error) if os.path.exists(files[0]) else ""  # noqa: PTH110
         self._use(self._material)
         self._tasks = Supervisor()
         self._tracked: dict[asyncio.Transport, set[bytes]] = {}
@@ -134,6 +145,11 @@ class Certificates:
             },
             "refused": bool(self._refused),
         }
+
+    @property
+    def is_loaded(self) -> bool:
+        """Whether there is a certificate. An optional one may still be missing."""
+        return bool(self._material.fingerprint)
 
     @property
     def authorities_pem(self) -> bytes:
@@ -237,6 +253,13 @@ class Certificates:
             self._close_revoked()
 
 
+def _no_material() -> Material:
+    """Return what stands for a missing certificate: contexts with which no handshake succeeds."""
+    server, client = map(ssl.SSLContext, (ssl.PROTOCOL_TLS_SERVER, ssl.PROTOCOL_TLS_CLIENT))
+    never = datetime.max.replace(tzinfo=UTC)
+    return Material(server, client, "", never, never, ())
+
+
 def _trusted(context: ssl.SSLContext) -> set[bytes]:
     """Return the CA certificates that a context trusts, in DER."""
     return set(context.get_ca_certs(binary_form=True))
@@ -274,12 +297,12 @@ def load_peer(directory: Path, name: str, zone_uuid: str | None = None) -> Mater
 
 
 def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None) -> Material:
-    """Build TLS 1.2+ contexts for the API port, and for forwarding calls to other servers.
+    """Build TLS 1.2+ contexts for the API port, and for its clients.
 
     Args:
         certificate_path: the certificate and its chain.
         key_path: its key, of any type.
-        authority_path: CAs of the other servers' certificates; None for the system's.
+        authority_path: the CAs that clients verify it with; None for the system's.
 
     Raises:
         PeerError: a file is missing, has expired or does not match the others.

@@ -36,7 +36,8 @@ from oned.model.accounts import services
 from oned.model.activation import Phase
 from oned.model.tables import attributes
 from oned.model.tables.row_changes import RowChange
-from oned.net import resolver, tls
+from oned.net import resolver
+from oned.net.api_certificates import ApiCertificates
 from oned.node import Metrics, Node, Observers, Settings
 from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
@@ -230,17 +231,15 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
     )
     archiver = Archiver(node, config.archive, Keyring.of(config.path))
     ArchiveMetrics(metrics.registry, archiver.report)
-    api_certificates = _api_certificates(config)
-    certificates = [
-        watched for watched in (peers and peers.certificates, api_certificates) if watched
-    ]
+    api_certificates = ApiCertificates(config, peers.certificates if peers else None)
+    certificates = list(filter(None, (api_certificates.peer, api_certificates.own)))
 
     def report() -> dict[str, object]:
         """Return the content of ``/status``, collected from all parts."""
         return {
             **node.report(),
             **reverts.report(),
-            "certificates": {watched.which: watched.report() for watched in certificates},
+            "certificates": {each.which: each.report() for each in certificates if each.is_loaded},
             "floating_addresses": floating.report(),
             "archive": archiver.report(),
             "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
@@ -435,14 +434,3 @@ def _is_confirmed(node: Node) -> bool:
     core = node.core
     staleness = core.staleness(time.monotonic()) if core.is_leading and core.serving else None
     return staleness is not None and staleness < core.options.election_timeout
-
-
-def _api_certificates(config: Config) -> tls.Certificates | None:
-    """Load the API port's reloadable certificate, or return None if the port has no TLS."""
-    files = config.api_tls
-    if files is None:
-        return None
-    watched = (files.certificate, files.key, *((files.authority,) if files.authority else ()))
-    return tls.Certificates(
-        "api", watched, lambda: tls.load_api(files.certificate, files.key, files.authority)
-    )

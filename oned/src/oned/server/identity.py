@@ -22,7 +22,7 @@ from oned.fitness.problems import SERVER_ENDPOINT
 from oned.model.federation import membership
 from oned.model.tables import zone_history
 from oned.model.zones import Zone
-from oned.net import pki, tls
+from oned.net import api_certificates, pki, tls
 from oned.raft.types import Configuration, ServerId
 from oned.server import forced_bootstrap, stored_settings
 from oned.server.moves import plan as moves
@@ -150,9 +150,7 @@ def check(config: Config, environment: Environment) -> None:
     """
     solo = config.federation.solo
     zone_uuid = None
-    if config.api_tls is not None:
-        files = config.api_tls
-        tls.load_api(files.certificate, files.key, files.authority)
+    api_certificates.load_own(config)
     if not solo:
         directory = config.peer.directory
         name = environment.server_name

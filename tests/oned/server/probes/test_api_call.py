@@ -9,7 +9,8 @@ from oned.api.server import ApiServer
 from oned.config import Config
 from oned.config.settings import ApiTlsSettings
 from oned.fitness.floating_ip import Attempt
-from oned.net import pki, tls
+from oned.net import pki
+from oned.net.api_certificates import ApiCertificates
 from oned.server.probes.api_call import ApiCaller, Target, call_at, connect
 from tests.oned.api.conftest import config, database, one, server, sources
 
@@ -31,8 +32,7 @@ async def test_the_api_answers_over_https_whatever_name_its_certificate_has(
     pki.issue_api(pki.create_authority(tmp_path / "ca"), hosts=["one.example"], directory=tmp_path)
     files = [tmp_path / name for name in ("tls.crt", "tls.key", "ca.crt")]
     config = replace(config, api_tls=ApiTlsSettings(*files))
-    certificates = tls.Certificates("api", files, lambda: tls.load_api(*files))
-    secure = ApiServer(database, config, certificates=certificates)
+    secure = ApiServer(database, config, certificates=ApiCertificates(config))
     await secure.start()
     try:
         caller = ApiCaller(replace(config, port=secure.port), lambda: None, lambda: 0)

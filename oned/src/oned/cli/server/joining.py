@@ -1,7 +1,6 @@
 """``oned join``: makes this machine a server of an existing zone, and starts it."""
 
 import os
-import ssl
 import sys
 from pathlib import Path
 from typing import Any
@@ -10,7 +9,6 @@ from urllib.parse import urlsplit
 import click
 from lxml import etree
 
-from oned.agent.trust import client_context
 from oned.base.errors import ConfigError, JoinError
 from oned.cli.client import Client, ClientError
 from oned.cli.polling import attempts
@@ -21,6 +19,7 @@ from oned.cli.toolkit import outages
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import Config, load_config, load_environment
 from oned.net import pki
+from oned.net.api_certificates import member_context
 from oned.server.enrolment import applying, calls, joining, renewal
 from oned.server.enrolment.applying import Application
 from oned.server.enrolment.calls import Address
@@ -124,7 +123,8 @@ def _report(server: joining.Server) -> None:
 def _register(application: Application, machine: Layout) -> None:
     """Add this server to the zone, unless it is listed. While another is being added, wait."""
     offer = application.offer
-    client = Client(offer.endpoint, protecting.login(machine), context=_trust(machine.config))
+    context = member_context(machine.config.peer.directory / pki.AUTHORITY_CERTIFICATE)
+    client = Client(offer.endpoint, protecting.login(machine), context=context)
     name = application.applicant.name
     template = Template()
     template.set("SERVER", Vector(application.registration))
@@ -151,13 +151,6 @@ def _hosts_of(server: etree._Element) -> set[str | None]:
     """Return the hosts in the endpoints of a zone's SERVER element."""
     urls = (server.findtext("ENDPOINT") or "", f"//{server.findtext('ENDPOINT_PEER') or ''}")
     return {urlsplit(url).hostname for url in urls}
-
-
-def _trust(config: Config) -> ssl.SSLContext:
-    """Return a TLS context for the zone's API, whose CA is the zone's own or a public one."""
-    context = client_context(config.api_tls.authority if config.api_tls else None)
-    context.load_verify_locations(config.peer.directory / pki.AUTHORITY_CERTIFICATE)
-    return context
 
 
 def _start(server: joining.Server, *, start: bool) -> bool:

@@ -217,7 +217,7 @@ class LocalZone:
                 election_timeout_ms=election_timeout_ms,
                 tls=tls,
             )
-        if any(server.config.api_tls for server in self.servers.values()):
+        if any(server.config.names_api_certificate for server in self.servers.values()):
             self.trusted.mkdir(exist_ok=True)
             certificate = self.trusted / pki.AUTHORITY_CERTIFICATE
             if not certificate.exists():

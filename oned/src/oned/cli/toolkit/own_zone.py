@@ -81,7 +81,11 @@ def with_tls(usual: Client) -> Client:
     """
     try:
         config = load_config(default_path().absolute(), server_variables(default_path()))
-        return _local(usual, config) if config.api_tls and config.port == RPC_PORT else usual
+        return (
+            _local(usual, config)
+            if config.names_api_certificate and config.port == RPC_PORT
+            else usual
+        )
     except OnedError, OSError:
         return usual  # The server's answer says what is wrong.
 

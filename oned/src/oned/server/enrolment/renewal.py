@@ -238,11 +238,15 @@ def possible_sources(
     """Return the places where the CA may be, without contacting any. See ``find_source``.
 
     That is ``address`` if given, else the local CA if its key is here, else all other members.
+    A solo server has only its own.
     Raise ``JoinError`` if that local CA is another zone's.
     """
     directory = config.peer.directory
     name = environment.server_name
     own = directory / f"{name}.crt"
+    if config.federation.solo:
+        has_authority = (authority / pki.AUTHORITY_KEY).exists()
+        return [Here(Zone(config, environment, authority))] if has_authority else []
     if address is None and (authority / pki.AUTHORITY_KEY).exists():
         if pki.load_authority(authority).zone_uuid != pki.identity(own).zone_uuid:
             raise JoinError(f"{authority} is the CA of another zone than {own}")
@@ -280,51 +284,48 @@ def replace_due(
     """Update the trusted CAs, renew the certificates that are due, and return their paths.
 
     The API's certificate is also issued if it is missing or lacks a current host name, but is left
-    alone if a foreign CA issued it. Unlike ``renew``, this does not first check that this machine's
-    clock can be trusted.
+    alone if a foreign CA issued it. A solo server has only that one. Unlike ``renew``, this does
+    not first check that this machine's clock can be trusted.
     """
-    own = config.peer.directory / f"{environment.server_name}.crt"
-    authority = own.with_name(pki.AUTHORITY_CERTIFICATE)
-    before = load_certificates(authority)
     text = source.authorities()
     trusted = tuple(x509.load_pem_x509_certificates(text))
-    _trust(authority, text, trusted)
+    known = set(trusted)
     renewed = []
-    if is_due(load_certificates(own)[0], trusted[0], now) or not _has_key(own):
-        _replace(source, own, own.with_suffix(".key"), api=False)
-        renewed.append(own)
-        source.authorities()  # Once the CA has seen the new key, the former one counts no more.
-    if config.api_tls is not None:
-        files = config.api_tls
-        known = {*before, *trusted}
-        if files.authority and (
-            not files.authority.exists() or _is_from_zone(files.authority, known)
-        ):
-            _trust(files.authority, text, trusted)
-        current = load_certificates(files.certificate)[0] if files.certificate.exists() else None
-        if current and current.issuer not in {issuer.subject for issuer in known}:
-            return renewed  # Another CA has issued it.
-        if unnamed_hosts(config, environment):
-            _add_hosts(source, files.certificate, files.key)
-        if current is None or is_due(current, trusted[0], now):
-            _replace(source, files.certificate, files.key, api=True)
-        if load_certificates(files.certificate)[0] != current:
-            renewed.append(files.certificate)
+    if not config.federation.solo:
+        own = config.peer.directory / f"{environment.server_name}.crt"
+        authority = own.with_name(pki.AUTHORITY_CERTIFICATE)
+        known.update(load_certificates(authority))
+        _trust(authority, text, trusted)
+        if is_due(load_certificates(own)[0], trusted[0], now) or not _has_key(own):
+            _replace(source, own, own.with_suffix(".key"), api=False)
+            renewed.append(own)
+            source.authorities()  # Once the CA has seen the new key, the former one counts no more.
+    files = config.api_tls
+    if files.authority and (not files.authority.exists() or _is_from_zone(files.authority, known)):
+        _trust(files.authority, text, trusted)
+    current = load_certificates(files.certificate)[0] if files.certificate.exists() else None
+    if current and current.issuer not in {issuer.subject for issuer in known}:
+        return renewed  # Another CA has issued it.
+    if unnamed_hosts(config, environment):
+        _add_hosts(source, files.certificate, files.key)
+    if current is None or is_due(current, trusted[0], now):
+        _replace(source, files.certificate, files.key, api=True)
+    if load_certificates(files.certificate)[0] != current:
+        renewed.append(files.certificate)
     return renewed
 
 
 def unnamed_hosts(config: Config, environment: Environment) -> list[str]:
     """Return the DNS names and IPs of this server and its zone that the API's certificate lacks.
 
-    Returns [] if there is no such certificate, or this server is no member.
+    Returns [] if there is no such certificate, or this server is neither solo nor a member.
     """
-    if config.api_tls is None or not config.api_tls.certificate.exists():
-        return []
-    if (member := identity.members(environment).named(environment.server_name)) is None:
+    member = identity.members(environment).named(environment.server_name)
+    if not config.api_tls.certificate.exists() or not (member or config.federation.solo):
         return []
     named = {host.lower() for host in hosts_in(load_certificates(config.api_tls.certificate)[0])}
-    own = urlsplit(member.endpoint).hostname or ""
-    wanted = api_hosts(config, environment.var / "one.db", (own,))
+    own = (urlsplit(member.endpoint).hostname or "",) if member else ()
+    wanted = api_hosts(config, environment.var / "one.db", own)
     return [host for host in wanted if not {host, f"*.{host.partition('.')[2]}"} & named]
 
 

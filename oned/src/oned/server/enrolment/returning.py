@@ -54,7 +54,7 @@ def catch_up(config: Config, environment: Environment, authority: Path) -> list[
 
 def _has_api_expired(config: Config, now: datetime) -> bool:
     """Return True if the API port has a certificate file, and that certificate has expired."""
-    if config.api_tls is None or not config.api_tls.certificate.exists():
+    if not config.api_tls.certificate.exists():
         return False
     return load_certificate(config.api_tls.certificate).not_valid_after_utc <= now
 

@@ -20,6 +20,7 @@ from oned.net.pki.files import read_file
 from oned.net.pki.latest_keys import LatestKeys
 from oned.server import identity
 from oned.server.enrolment.messages import CertificateRequest, Certified
+from oned.server.installation import network
 from oned.storage import clock_file
 
 CREDENTIAL_BYTES = 64 * 1024
@@ -160,7 +161,13 @@ class Zone:
         return {name: _credential(name, path) for name, path in named.items()}
 
     def _hosts_of(self, name: str) -> tuple[str, ...] | None:
-        """Return the hosts in a member's endpoints, or None if it is not a member."""
+        """Return the hosts in a member's endpoints, or None if it is not a member.
+
+        For a solo server, return the names and addresses of its machine.
+        """
+        if self.config.federation.solo:
+            host = urlsplit(self.environment.server_endpoint).hostname or name
+            return network.own_hosts(name, host, network.observe_interfaces())
         member = identity.members(self.environment).named(name)
         if member is None:
             return None
@@ -172,10 +179,9 @@ def api_hosts(config: Config, database: Path, own: tuple[str, ...]) -> tuple[str
     """Return the hosts at which clients reach a server: its ``own``, and the zone's."""
     words = config.leader_hook.arguments.split() if config.leader_hook else []
     floating = [str(named.address.ip) for named in named_addresses(words)]
-    public = urlsplit(identity.zone_endpoint(database)).hostname
+    public = identity.read(database) and urlsplit(identity.zone_endpoint(database)).hostname
     others = [host for host in (public, *floating) if host and host != "localhost"]
-    names = config.api_tls.names if config.api_tls else ()
-    return tuple(dict.fromkeys((*own, *others, *names)))
+    return tuple(dict.fromkeys((*own, *others, *config.api_tls.names)))
 
 
 def _credential(name: str, path: Path) -> str:

@@ -48,7 +48,7 @@ def for_first_server(
 
 def with_https(text: str, config: Config, *, allows_http: bool) -> str:
     """Return ``text`` with API_TLS, and with or without plain HTTP beside it."""
-    if config.api_tls is None:
+    if not config.names_api_certificate:
         folder = config.path.with_name("tls")
         files = {"CERTIFICATE": API_CERTIFICATE, "KEY": API_KEY, "CA": pki.AUTHORITY_CERTIFICATE}
         text = _with_items(text, "API_TLS", {key: folder / name for key, name in files.items()})

@@ -60,7 +60,7 @@ class ApiCaller:
 
     async def call(self, ip: str) -> Attempt | None:
         """Call the API through ``ip``. Return None if that shows nothing: see ``call_at``."""
-        own = Target(self._config.port, self._config.api_scheme == "https")
+        own = Target(self._config.port, is_tls=False)
         attempt = await call_at(ip, own)
         if attempt and attempt.error and (proxy := self._endpoint()) and proxy != own:
             other = await call_at(ip, proxy)

@@ -35,7 +35,7 @@ def wanted(endpoint: str, config: Config, *, is_own_host: bool) -> str:
         return "https"
     url = urlsplit(endpoint)
     listens = is_own_host and config.listen_address in ("0.0.0.0", "::", url.hostname)  # noqa: S104
-    return "http" if url.port == config.port and (config.api_tls is not None or listens) else ""
+    return "http" if url.port == config.port and (config.names_api_certificate or listens) else ""
 
 
 class Scheme(Probe[str]):
@@ -80,7 +80,11 @@ class Scheme(Probe[str]):
                     await self._is_due.wait()
             self._is_due.clear()
             url = urlsplit(self._endpoint())
-            if url.scheme == "https" and self._config.api_tls is None and not self._is_own_host:
+            if (
+                url.scheme == "https"
+                and not self._config.names_api_certificate
+                and not self._is_own_host
+            ):
                 self._is_own_host = await asyncio.to_thread(is_own, url.hostname or "")
             if self._database.leads():
                 await self._store({**self._heard, self._server: self.facts()})

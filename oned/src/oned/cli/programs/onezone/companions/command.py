@@ -147,7 +147,7 @@ def _files(program: Program, zone: Zone, etc: Path) -> dict[str, str]:
     wanted = {k: v for k, v in program.defaults().items() if k not in zone.settings[program.stem]}
     wanted |= program.settings(zone)
     files = {conf.name: yaml_text.with_settings(_text(conf), wanted, str(conf))}
-    if (tls := zone.config.api_tls) is not None and tls.authority is not None:
+    if zone.config.names_api_certificate and (tls := zone.config.api_tls).authority is not None:
         start = f"{program.authority_variable}="
         lines = [line for line in _text(env).splitlines() if not line.startswith(start)]
         files[env.name] = "\n".join([*lines, f'{start}"{tls.authority}"', ""])

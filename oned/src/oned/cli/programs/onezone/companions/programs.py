@@ -54,7 +54,7 @@ class Zone:
 
         The TLS certificate may not name localhost.
         """
-        if self.config.api_tls is not None:
+        if self.config.names_api_certificate:
             return self.endpoint
         return f"http://{_reached_at(self.config.listen_address)}:{self.config.port}/RPC2"
 
