@@ -14,9 +14,10 @@ import pytest
 from oned.base.errors import StorageError
 from oned.storage.archive.catalog import Base, Name, Point
 from oned.storage.archive.files import Archive
+from oned.storage.archive.sealing import Seal
 from oned.storage.sealed import backups
 from oned.storage.sealed.backups import File, Manifest
-from oned.storage.sealed.keys import Keyring, RecoveryKey, SealingKey
+from oned.storage.sealed.keys import KeyMissing, Keyring, RecoveryKey, SealingKey
 
 KEY, OTHER = RecoveryKey.generate(), RecoveryKey.generate()
 SEALING = KEY.sealing_keys()[0]
@@ -47,7 +48,7 @@ def test_any_identity_of_the_key_file_opens_it_and_so_do_age_and_tar(tmp_path):
 
 
 def test_a_wrong_key_and_another_author_are_refused(tmp_path):
-    assert_refused(sealed(tmp_path), "another recovery key", OTHER)
+    assert_refused(sealed(tmp_path), "another key", OTHER)
     stranger = replace(OTHER.sealing_keys()[0], recipient=SEALING.recipient)
     assert_refused(sealed(tmp_path, stranger), "has signed it")
 
@@ -120,7 +121,7 @@ def test_a_file_of_an_archive_cannot_stand_in_for_another(tmp_path):
     archive, name = Archive(str(tmp_path), Keyring(str(tmp_path))), Name("solo", "a", "b", 0)
     path = tmp_path / "base"
     path.write_bytes(CONTENT)
-    base = archive.seal(name, Base(Point(5, 1), 1, ""), path)
+    base = Seal((SEALING,)).apply(name, Base(Point(5, 1), 1, ""), path)
     later = base._replace(time_us=2)
     for file in (base, later):
         archive.put(name, file, path)
@@ -130,6 +131,40 @@ def test_a_file_of_an_archive_cannot_stand_in_for_another(tmp_path):
     assert archive.fetch(name, base, tmp_path).read_bytes() == CONTENT
     with pytest.raises(StorageError, match="was sealed as"):
         archive.fetch(name, later, tmp_path)
+
+
+def keyring_with(folder, given="", **one_keys):
+    folder.mkdir()
+    for suffix, text in one_keys.items():
+        (folder / f"one_key.{suffix}".removesuffix(".now")).write_text(text * 64 + "\n")
+    return Keyring(str(folder), str(given), (str(folder / "one_key"),))
+
+
+def test_one_key_opens_what_its_derived_key_has_sealed(tmp_path):
+    derived = keyring_with(tmp_path / "first", now="a").derived_key().sealing_keys()[0]
+    assert derived.recipient == "age14hjdrcclfdmnpkwcss7zmpr9gf0exy7mthhm23n5cj380rhh947s04y3m0"
+    for keyring in (
+        keyring_with(tmp_path / "follower", now="a"),
+        keyring_with(tmp_path / "rotated", now="b", old="a"),
+        keyring_with(tmp_path / "empty", given=tmp_path / "first/one_key"),
+    ):
+        assert backups.opened(sealed(tmp_path, derived), keyring) == MANIFEST
+    for keyring in (keyring_with(tmp_path / "other", now="b"), keyring_with(tmp_path / "none")):
+        with pytest.raises(KeyMissing, match=r"--recovery-key FILE.*one_key"):
+            backups.opened(sealed(tmp_path, derived), keyring)
+    with pytest.raises(StorageError, match="not a recovery key"):  # so it never guards the CA
+        RecoveryKey.read(tmp_path / "first/one_key")
+
+
+def test_each_of_two_keys_opens_and_verifies_a_file(tmp_path):
+    path = tmp_path / "zone.bck"
+    for key in (KEY, OTHER):
+        path.write_bytes(CONTENT)
+        backups.seal(path, path, MANIFEST, SEALING, *OTHER.sealing_keys())
+        assert backups.unseal(path, path, key) == MANIFEST
+        assert path.read_bytes() == CONTENT
+    backups.seal(path, path, MANIFEST, SEALING, replace(OTHER.sealing_keys()[0], seed=bytes(32)))
+    assert_refused(path, "has signed it", OTHER)
 
 
 def test_a_server_does_not_load_the_library():

@@ -71,3 +71,12 @@ def first_line(text: str) -> str:
 def _normalised(text: str) -> str:
     """Convert line ends to LF, and remove byte order marks from the start of each line."""
     return _LEADING_MARKS.sub("", _LINE_END.sub("\n", text))
+
+
+def read_key(path: Path) -> str:
+    """Return the text of a file ``one_key``. Raises ``OSError``."""
+    try:
+        # A UTF-8 byte order mark stays part of the key: stored values were encrypted with it.
+        return path.read_text(encoding="utf-8").strip()
+    except UnicodeDecodeError:
+        return read_text(path).strip()

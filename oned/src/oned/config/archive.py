@@ -37,7 +37,7 @@ class ArchiveSettings:
         base_interval_seconds: between base snapshots.
         retention_seconds: for how long every point in time stays recoverable.
         backlog: log entries that servers keep for an archive that cannot be reached.
-        encrypt: seal each new file, so that reading it needs the recovery key.
+        encrypt: release 0.7's switch. It only keeps an archive sealed while the zone has level 8.
     """
 
     location: str = single("LOCATION", Location(), "")

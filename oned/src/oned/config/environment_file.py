@@ -1,7 +1,10 @@
 """Reads oned.env as systemd reads an ``EnvironmentFile``, for commands that run without systemd."""
 
+import json
+import os
 import re
 from collections.abc import Mapping
+from pathlib import Path
 
 NAME = "oned.env"
 
@@ -33,6 +36,49 @@ def parse(text: str) -> tuple[dict[str, str], list[int]]:
         elif line[0][0] not in "#;":
             invalid.append(text.count("\n", 0, line.start()) + 1)
     return variables, invalid
+
+
+def read(path: Path) -> tuple[dict[str, str], str]:
+    """Read the oned.env beside ``path``, and return its variables and a warning.
+
+    The warning says why the file or its first invalid line was ignored, or is "". A missing file
+    gives no warning, and variables only for a local zone. An unreadable file in a systemd service
+    gives neither, because systemd has already read it as root.
+    """
+    file = path.parent / NAME
+    try:
+        variables, invalid = parse(file.read_text(encoding="utf-8"))
+    except FileNotFoundError, NotADirectoryError:
+        return _of_local_server(path.absolute().parent), ""
+    except UnicodeDecodeError:
+        return {}, f"{file} is ignored: it is not UTF-8"
+    except OSError as error:
+        is_service = "INVOCATION_ID" in os.environ  # systemd has read the file as root
+        return {}, "" if is_service else f"{file} is ignored: {error.strerror}"
+    return variables, f"{file}:{invalid[0]} is ignored: it must be NAME=VALUE" if invalid else ""
+
+
+def _of_local_server(directory: Path) -> dict[str, str]:
+    """Return the variables of the local zone's server in ``directory``, or {} if it is none.
+
+    The result is also {} if ONED_VAR is set, since the caller then means another database.
+    """
+    if "ONED_VAR" in os.environ:
+        return {}
+    directory = directory.resolve()
+    zone = directory.parent
+    try:
+        servers = json.loads((zone / "zone.json").read_bytes())["servers"]
+        endpoint = {server["name"]: server["endpoint"] for server in servers}[directory.name]
+    except OSError, ValueError, LookupError, TypeError:
+        return {}
+    return {
+        "ONED_SERVER_NAME": directory.name,
+        "ONED_SERVER_ENDPOINT": str(endpoint),
+        "ONED_VAR": str(directory / "var"),
+        "ONED_SSH_DIR": str(zone / "ssh"),
+        "ONE_AUTH": str(zone / "one_auth"),
+    }
 
 
 def _unquoted(part: re.Match[str]) -> str:

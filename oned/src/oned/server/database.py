@@ -18,12 +18,20 @@ from oned.base.errors import (
 from oned.config import Config, Environment
 from oned.net.pki import ssh
 from oned.raft.types import Configuration, ServerId
-from oned.server import copy_detection, forced_bootstrap, identity, mysql_copy, service_files
+from oned.server import (
+    copy_detection,
+    forced_bootstrap,
+    identity,
+    mysql_copy,
+    service_files,
+    stored_settings,
+)
 from oned.server.identity import Owner
 from oned.storage.bootstrap import bootstrap_change
-from oned.storage.engine import Engine, SQLiteEngine
+from oned.storage.engine import Engine, SQLiteEngine, sync_path
 from oned.storage.mirror import Mirror
 from oned.storage.store import Store
+from oned.transactions.vault import Vault
 
 SEED = ServerId(0)
 """The ID of the server that creates the zone."""
@@ -73,19 +81,25 @@ def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uu
     """Create a zone with this server as its only voter, or a solo zone without members.
 
     Also write the services' credential files, and create the encryption key and the SSH key for
-    hosts if they are missing.
+    hosts if they are missing. The zone protects its credentials, unless there can be no key.
     """
     solo = config.federation.solo
     server = None
     if not solo:
         server = forced_bootstrap.member(store, environment, SEED)
+    oneadmin = forced_bootstrap.read_credentials(environment.auth_file)
+    vault = Vault(stored_settings.key_files(config, environment))
+    if vault.read() is None:
+        _write_key(environment.key_file)
+    store.offer_key(key := vault.read())
     change = bootstrap_change(
-        oneadmin=forced_bootstrap.read_credentials(environment.auth_file),
+        oneadmin=oneadmin,
         serveradmin_password=secrets.token_hex(16),
         zone_endpoint=config.federation.master_oned or environment.zone_endpoint,
         server=server,
         now=int(time.time()),
         config=config,
+        key=key,
     )
     store.bootstrap(
         change,
@@ -94,7 +108,6 @@ def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uu
         configuration=Configuration(() if server is None else (server,)),
     )
     service_files.provide(environment.var, store)
-    _write_key(environment.key_file)
     try:
         ssh.create_key(environment.ssh_directory)
     except PeerError as error:
@@ -114,10 +127,12 @@ def _write_key(path: Path) -> None:
 
 
 def _write_secret(path: Path, text: str) -> None:
-    """Create a file with mode 0600 and this text. Raise ``FileExistsError`` if it exists."""
+    """Create and sync a file with mode 0600. Raise ``FileExistsError`` if it exists."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     with open(descriptor, "w") as file:  # noqa: PTH123 (a descriptor)
         file.write(text)
+    sync_path(path)
+    sync_path(path.parent)
 
 
 def settle_identity(

@@ -16,9 +16,11 @@ from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User, stored_password
 from oned.model.calls.data_migrations import PROGRESS
+from oned.model.common import sealing
 from oned.model.federation import membership
+from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.reference_sets import ReferenceSet
-from oned.model.tables import counters, levels, recognition, zone_history
+from oned.model.tables import attributes, counters, levels, recognition, zone_history
 from oned.model.tables.entry import Change, Reader, Statement
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Member, ServerId
@@ -29,6 +31,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.federation import rebuilds
 from oned.resources.zone import defaults
 from oned.resources.zone.defaults import ONEADMIN_GROUP_NAME
+from oned.storage import credentials
 from oned.template import Template, Vector
 
 SERVERADMIN = 1
@@ -46,6 +49,7 @@ def bootstrap_change(
     level: int = LATEST,
     config: Config = Config(),  # noqa: B008  # immutable
     token: Callable[[int], str] = SYSTEM.token,
+    key: AttributeCipher | None = None,
 ) -> Change:
     """Return the change that creates a zone.
 
@@ -58,10 +62,14 @@ def bootstrap_change(
         level: the zone's level, at least the floor. Only tests choose it.
         config: oned.conf.
         token: generates secrets; see ``Sources``.
+        key: the zone's ``one_key``. With it, the zone protects its credentials, and hashing blocks.
     """
     name, password = oneadmin
+    stored = stored_password("core", password)
+    if key:
+        stored = passwords.HashInput.seeded(stored, token(16)).compute()
     users = (
-        _user(ONEADMIN, name, stored_password("core", password), "core", token(32)),
+        _user(ONEADMIN, name, stored, "core", token(32)),
         _user(
             SERVERADMIN,
             services.NAME,
@@ -91,7 +99,7 @@ def bootstrap_change(
         counters.ZONE_SERVER: server.server_id if server else -1,
     }
     first_rules = Rules(FIRST_RULES, zone_id=LOCAL_ZONE)
-    return Change(
+    change = Change(
         (
             *[rules.insert(rule) for rule in FIRST_RULES],
             *[group.insert() for group in groups],
@@ -107,6 +115,11 @@ def bootstrap_change(
             services.kept(serveradmin_password),
         )
     )
+    if key is None:
+        return change
+    marks = (protection.ON, sealing.key_mark(key))
+    change += Change(tuple(step for mark in marks for step in attributes.put(*mark)))
+    return credentials.encrypted_with(key, change)
 
 
 def raised(reader: Reader, level: int) -> Change:

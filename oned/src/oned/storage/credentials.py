@@ -182,6 +182,12 @@ class Credentials:
         return Change(tuple([_hidden(statement, cipher.encrypt) for statement in statements]))
 
 
+def encrypted_with(key: AttributeCipher, change: Change) -> Change:
+    """Return a new zone's first ``change`` with its credentials encrypted by ``key``."""
+    encrypt = _Cipher(key.keys).encrypt
+    return Change(tuple(_hidden(statement, encrypt) for statement in change.statements))
+
+
 def _quoted(marker: re.Match[str]) -> str:
     """Return the quoted form of a matched marker."""
     return f"{QUOTED_PREFIX}{marker[1]}."

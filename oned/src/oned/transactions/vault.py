@@ -12,14 +12,6 @@ from oned.model.pools.encryption import AttributeCipher
 _log = structlog.get_logger()
 
 
-def _read_key(path: Path) -> str:
-    try:
-        # A UTF-8 byte order mark stays part of the key: stored values were encrypted with it.
-        return path.read_text(encoding="utf-8").strip()
-    except UnicodeDecodeError:
-        return textfiles.read_text(path).strip()
-
-
 class Vault:
     """Loads the key.
 
@@ -44,7 +36,7 @@ class Vault:
         """
         for place in self._places:
             with suppress(OSError, ValueError):
-                return AttributeCipher(_read_key(place))
+                return AttributeCipher(textfiles.read_key(place))
         return None
 
     def use(self, cipher: AttributeCipher) -> None:
@@ -60,7 +52,7 @@ class Vault:
         if self._cipher is None:
             for place in self._places:
                 try:
-                    self._cipher = AttributeCipher(_read_key(place))
+                    self._cipher = AttributeCipher(textfiles.read_key(place))
                     break
                 except FileNotFoundError:
                     continue

@@ -3,8 +3,8 @@
 Any server can answer, preferably a follower. A subprocess writes one backup at a time. The response
 carries its length and checksum, so that clients can detect truncation.
 
-A server with a sealing key adds the zone's files and seals (encrypts) the backup, always for its
-own key. A client may ask for the plain database instead, as ``onedb fsck`` does, and gets no files
+The server adds the zone's files and seals (encrypts) the backup, always for a key of its own
+choice. A client may ask for the plain database instead, as ``onedb fsck`` does, and gets no files
 then.
 """
 
@@ -56,7 +56,7 @@ DEPOSIT_SECONDS = 150
 """How long a request waits for that file. The kubelet delivers a Secret within two minutes."""
 
 _DEPOSIT_NAME = re.compile(r"[\w-]{1,128}\.age", re.ASCII)
-_SEALER = "oned.cli.server.sealer"
+SEALER = "oned.cli.server.sealer"
 
 BLOCK = 256 * 1024
 """Bytes that are read and sent at a time."""
@@ -161,19 +161,19 @@ class Backups:
     async def _take(self, form: str) -> AsyncIterator[tuple[Path, Export, list[tuple[str, str]]]]:
         """Write a temporary backup, and yield its path, its metadata and extra response headers.
 
-        The backup is sealed unless ``form`` is "plain" or the server has no sealing key. Only a
+        The backup is sealed unless ``form`` is "plain", or release 0.7 could not open it. Only a
         sealed one has extra headers.
         """
         settings = self._services.config.path
         async with self._database.backup() as (path, export):
-            if form == "plain" or not Keyring.of(settings).seals():
+            if form == "plain" or not Keyring.of(settings).seals_at(self._services.level):
                 yield path, export, []
                 return
             # In the state directory, where a starting server removes abandoned ones.
             with scratch_directory(path.parent.parent) as directory:
                 target = Path(directory) / "zone.bck"
                 arguments = map(str, (settings, path, target, form))
-                sealed = await run(_SEALER, *arguments, stop=signal.SIGTERM)
+                sealed = await run(SEALER, *arguments, stop=signal.SIGTERM)
                 headers = [("Warning", text) for text in warnings.to_headers(sealed.warnings)]
                 headers.append((SEALED_HEADER, msgspec.json.encode(sealed.header).decode()))
                 yield target, sealed, headers

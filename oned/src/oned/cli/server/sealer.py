@@ -6,11 +6,11 @@ from pathlib import Path
 
 import msgspec
 
-from oned.base.errors import OnedError
+from oned.base.errors import OnedError, StorageError
 from oned.cli.server.backup_check import ends_in_order, examine
 from oned.cli.settings import settings
 from oned.model.tables import zone_history
-from oned.server.sealing import deposits, verifying
+from oned.server.sealing import deposits, layout, verifying
 from oned.server.sealing.layout import Layout
 from oned.storage import backup, export, snapshot
 from oned.storage.archive.catalog import Name
@@ -22,15 +22,26 @@ from oned.storage.store import Store
 _WARNINGS_MAX = 10
 
 
-def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export.Export:
+def seal(
+    config_path: Path, plain: Path, target: Path, *, start: bool, is_trial: bool = False
+) -> export.Export:
     """Verify the backup ``plain`` by a trial restore, and write it sealed to ``target``.
 
-    With ``start``, a temporary server must also run on it. Returns the backup's header, the sealed
-    file's checksum and size, and any warnings. A failure raises ``OnedError``.
+    It is sealed for the recovery key, or without one for ``one_key``. With ``start``, a temporary
+    server must also run on it. Returns the backup's header, the sealed file's checksum and size,
+    and any warnings. A failure raises ``OnedError``.
+
+    With ``is_trial``, ``one_key`` opens the file in any case. It is opened again and restored, and
+    must have the zone's ``one_key``. Such a file is not for keeping.
     """
-    key = Keyring.of(config_path).sealing_key()
+    keyring = Keyring.of(config_path)
     machine = Layout(*settings(config_path))
-    manifest = deposits.build_manifest(machine)
+    keys = [keyring.sealing_key()] if keyring.seals() else []
+    if is_trial or not keys:
+        keys += keyring.derived_key().sealing_keys()
+        manifest = deposits.build_servers_manifest(machine)
+    else:
+        manifest = deposits.build_manifest(machine)
 
     def describe(store: Store) -> None:
         """Record in the backup's metadata (``manifest``) which data the restored ``store`` holds.
@@ -47,25 +58,39 @@ def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export
         header = backup.restore(plain, Path(directory) / "one.db", finish=describe)
     if start:
         examine(plain, target.parent)
-    backups.seal(plain, target, manifest, key)
+    backups.seal(plain, target, manifest, *keys)
+    if is_trial:
+        _open_again(target, keyring)
     warnings = manifest.warnings()
     if (further := len(warnings) - _WARNINGS_MAX) > 0:
         warnings[_WARNINGS_MAX:] = [f"the backup lacks {further} more files"]
     return export.Export(header, snapshot.checksum(target), target.stat().st_size, tuple(warnings))
 
 
+def _open_again(sealed: Path, keyring: Keyring) -> None:
+    """Raise ``StorageError`` unless ``sealed`` opens, restores, and has the zone's ``one_key``."""
+    with scratch_directory(sealed.parent) as directory:
+        plain = Path(directory) / "zone.bck"
+        manifest = backups.unseal(sealed, plain, keyring.derived_key())
+        backup.restore(plain, Path(directory) / "one.db")
+    if layout.ZONE_KEY in manifest.left_out or layout.ZONE_KEY not in manifest.files:
+        reason = manifest.left_out.get(layout.ZONE_KEY, "the file was not found")
+        raise StorageError(f"the backup lacks one_key: {reason}")
+
+
 def main() -> int:
     """Seal a backup at low priority, print the result as JSON, and return the exit code.
 
     The command line has the paths of oned.conf, the plain backup and the sealed file to write. A
-    further word "started" also tests the backup with a temporary server. The server that runs this
-    reads the JSON in ``export.run``.
+    further word "started" also tests the backup with a temporary server, and "trial" opens it
+    again. The server that runs this reads the JSON in ``export.run``.
     """
     config_path, plain, target = map(Path, sys.argv[1:4])
     os.nice(export.NICE)
     try:
         with ends_in_order():
-            sealed = seal(config_path, plain, target, start="started" in sys.argv[4:])
+            start, is_trial = (word in sys.argv[4:] for word in ("started", "trial"))
+            sealed = seal(config_path, plain, target, start=start, is_trial=is_trial)
     except (OnedError, OSError) as error:
         sys.stderr.write(f"{error}\n")
         return 1

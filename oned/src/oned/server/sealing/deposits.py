@@ -51,12 +51,16 @@ def refresh(machine: Layout, authority: Path) -> None:
         _write(machine, AUTHORITY, deposit)
     collector = Collector(machine)
     collector.add_server_files()
-    files = {
+    _write(machine, ROOTS_FILES, backups.build_deposit(_roots_files(machine, collector), key))
+
+
+def _roots_files(machine: Layout, collector: Collector) -> dict[str, File]:
+    """Return those of the collected files that the server's user cannot read."""
+    return {
         name: file
         for name, file in collector.files.items()
         if (file.is_roots and not file.mode & stat.S_IRGRP) or _is_hidden(machine, name)
     }
-    _write(machine, ROOTS_FILES, backups.build_deposit(files, key))
 
 
 def _is_hidden(machine: Layout, name: str) -> bool:
@@ -75,7 +79,7 @@ def _is_hidden(machine: Layout, name: str) -> bool:
 def share(machine: Layout, authority: Path) -> dict[str, bytes]:
     """Return the files to send to a member, by name: the sealing key and the CA's deposit, if any.
 
-    A standby adds its recovery key, for following an encrypted archive. Raises ``OnedError``.
+    Raises ``OnedError``.
     """
     keyring = Keyring.of(machine.config.path)
     files = {}
@@ -83,19 +87,17 @@ def share(machine: Layout, authority: Path) -> dict[str, bytes]:
         key = keyring.sealing_key()
         files[AUTHORITY] = _authority_deposit(machine, authority, key)
         files[keys.SEALING_KEY] = key.text().encode()
-    if machine.config.standby and _path(machine, keys.RECOVERY_KEY).exists():
-        files[keys.RECOVERY_KEY] = read_file(_path(machine, keys.RECOVERY_KEY))
     return files
 
 
 def accept(machine: Layout, shared: dict[str, bytes]) -> list[Path]:
-    """Store the keys and the CA's deposit that the CA's server has sent, where they differ.
+    """Store the sealing key and the CA's deposit that the CA's server has sent, where they differ.
 
-    Returns the paths of the keys that changed. Raises ``OnedError`` if a file cannot be read or
+    Returns the key's path if it has changed. Raises ``OnedError`` if a file cannot be read or
     written.
     """
     changed = []
-    for name in (AUTHORITY, keys.SEALING_KEY, keys.RECOVERY_KEY):
+    for name in (AUTHORITY, keys.SEALING_KEY):
         path = _path(machine, name)
         content = shared.get(name)
         if content and not (path.exists() and read_file(path) == content):
@@ -125,6 +127,28 @@ def build_manifest(machine: Layout) -> Manifest:
     name = machine.environment.server_name
     return Manifest(
         server=name, etc=str(machine.etc), files=files, named=collector.named, left_out=left_out
+    )
+
+
+def build_servers_manifest(machine: Layout) -> Manifest:
+    """Return the manifest of a backup that ``one_key`` opens, and so the server's user too.
+
+    It has neither the CA nor another file that only root can read, even if root takes it.
+    """
+    collector = Collector(machine)
+    collector.add_server_files()
+    withheld = {*collector.denied, *(_roots_files(machine, collector) if os.geteuid() == 0 else ())}
+    reason = "only root may read it, so the zone needs a recovery key: see 'onedb seal --help'"
+    return Manifest(
+        server=machine.environment.server_name,
+        etc=str(machine.etc),
+        files={
+            name: file
+            for name, file in collector.files.items()
+            if name not in withheld and name != layout.AUTHORITY_KEY
+        },
+        named=collector.named,
+        left_out=collector.left_out | dict.fromkeys(sorted(withheld), reason),
     )
 
 

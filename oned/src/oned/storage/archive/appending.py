@@ -20,6 +20,7 @@ from oned.storage import snapshot
 from oned.storage.archive import local_log, retention, segments, timestamps
 from oned.storage.archive.catalog import History, Name, Point, Segment
 from oned.storage.archive.files import Archive
+from oned.storage.archive.sealing import Seal
 from oned.storage.archive.segments import Timed
 from oned.storage.sealed.keys import NO_KEYS, Keyring
 
@@ -72,6 +73,8 @@ class Appender:
         self._settings = settings
         self._scratch = scratch
         self._archive = Archive(settings.location, keyring)
+        self._keyring = keyring
+        self._seal = Seal()
         self._history: History | None = None
         self._list_at_us = 0
         self._seen_end = 0
@@ -100,6 +103,7 @@ class Appender:
             applied = log.applied
             newest = log.point(log.applied)
             is_protected = log.is_protected()
+            self._seal = Seal.choose(log.reader, self._settings, self._keyring)
         assert newest is not None
         # Compare with the end seen in the previous round. A deposed leader is behind the archive,
         # too, but its leadership is never confirmed after that round.
@@ -173,16 +177,14 @@ class Appender:
     def _store(self, name: Name, previous: Point, entries: list[Timed], time_us: int) -> Segment:
         """Upload the entries after ``previous`` as one segment, and return that segment.
 
-        It is dated ``time_us``, or by its newest entry if that is later, and encrypted if the
-        settings say so.
+        It is dated ``time_us``, or by its newest entry if that is later.
         """
         path = self._scratch / "segment"
         segments.write(path, previous, entries)
         end = segments.point(entries[-1].entry) if entries else previous
         time_us = max([time_us, *(each.time_us for each in entries)])
         segment = Segment(previous.at, end, time_us, snapshot.checksum(path))
-        if self._settings.encrypt:
-            segment = self._archive.seal(name, segment, path)
+        segment = self._seal.apply(name, segment, path)
         self._archive.put(name, segment, path)
         return segment
 
@@ -227,7 +229,7 @@ class Appender:
             gap_us=gap_us,
             has_more=not self._left,
             needs_upkeep=retention.is_base_due(
-                history, self._settings, now, is_protected=is_protected
+                history, self._settings, now, is_protected=is_protected, keys=self._seal.mark
             )
             or bool(retention.expired(history, self._settings, now)),
         )

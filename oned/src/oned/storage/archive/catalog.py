@@ -14,7 +14,9 @@ from oned.storage.archive import timestamps
 _NUMBER = r"([0-9]{1,20})"
 _TIME = r"([0-9]{1,17})"
 _SHA = r"([0-9a-f]{64})"
-_BASE = re.compile(rf"base/{_NUMBER}-{_NUMBER}-{_TIME}-{_SHA}(\.protected)?\.bck")
+_BASE = re.compile(
+    rf"base/{_NUMBER}-{_NUMBER}-{_TIME}-{_SHA}(?:\.([0-9a-f]{{8}}))?(\.protected)?\.bck"
+)
 _SEGMENT = re.compile(
     rf"log/{_NUMBER}-{_NUMBER}-{_NUMBER}-([0-9a-f]{{8}})-{_TIME}-{_SHA}\.jsonl\.gz"
 )
@@ -41,6 +43,8 @@ class Base(NamedTuple):
     sha256: str
     is_protected: bool = False
     """Whether it was taken after all credentials were converted to their protected form."""
+    keys: str = ""
+    """Identifies the keys that it is sealed for. Empty if it was taken below level 9."""
 
     @property
     def after(self) -> int:
@@ -55,6 +59,7 @@ class Base(NamedTuple):
     def path(self) -> str:
         """The file's path inside its history's folder."""
         suffix = ".protected.bck" if self.is_protected else ".bck"
+        suffix = f".{self.keys}{suffix}" if self.keys else suffix
         return f"base/{self.end.at:012}-{self.end.term}-{self.time_us}-{self.sha256}{suffix}"
 
 
@@ -92,7 +97,8 @@ def parse(path: str) -> File | None:
     """Parse a path inside a history's folder. Return None for an unrelated file."""
     file: File | None = None
     if match := _BASE.fullmatch(path):
-        file = Base(Point(int(match[1]), int(match[2])), int(match[3]), match[4], bool(match[5]))
+        end = Point(int(match[1]), int(match[2]))
+        file = Base(end, int(match[3]), match[4], bool(match[6]), match[5] or "")
     elif match := _SEGMENT.fullmatch(path):
         end = Point(int(match[2]), int(match[3]), int(match[4], 16))
         file = Segment(int(match[1]) - 1, end, int(match[5]), match[6])

@@ -8,7 +8,8 @@ from pathlib import Path
 from oned.base.errors import StorageError
 from oned.storage import locations, snapshot
 from oned.storage.archive import catalog
-from oned.storage.archive.catalog import Base, File, History, Name, Segment
+from oned.storage.archive.catalog import File, History, Name
+from oned.storage.archive.sealing import purpose
 from oned.storage.sealed import envelope
 from oned.storage.sealed.keys import NO_KEYS, Keyring
 
@@ -52,11 +53,6 @@ class Archive:
             (history for history in histories if history.runs), key=lambda history: history.until_us
         )
 
-    def seal[F: (Base, Segment)](self, name: Name, file: F, path: Path) -> F:
-        """Seal the local file ``path`` in place, and return ``file`` with the new checksum."""
-        envelope.seal(path, path, self._keyring.sealing_key(), purpose=_purpose(name, file))
-        return file._replace(sha256=snapshot.checksum(path))
-
     def put(self, name: Name, file: File, path: Path) -> None:
         """Store the local file ``path`` as ``file`` of the history ``name``.
 
@@ -79,8 +75,8 @@ class Archive:
             raise StorageError(f"{name}/{file.path} is damaged: its checksum is wrong")
         if envelope.is_sealed(path):
             try:
-                key = self._keyring.recovery_key(f"the archive {self.location}")
-                envelope.unseal(path, path, key, purpose=_purpose(name, file))
+                key = self._keyring.opening_key(f"the archive {self.location}")
+                envelope.unseal(path, path, key, purpose=purpose(name, file))
             except StorageError:
                 path.unlink()
                 raise
@@ -106,11 +102,3 @@ class Archive:
         for folder in (*(top / each for each in _FOLDERS), top) if has_ended else ():
             with suppress(OSError):  # it contains unrelated files
                 folder.rmdir()
-
-
-def _purpose(name: Name, file: File) -> str:
-    """Return the text that is signed with a sealed file: its archive path, without the checksum.
-
-    So one sealed file cannot be substituted for another.
-    """
-    return f"{name}/{file._replace(sha256='').path}"

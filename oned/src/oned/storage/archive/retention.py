@@ -11,18 +11,24 @@ REPLAYED_MAX = 1_000_000
 
 
 def is_base_due(
-    history: History, settings: ArchiveSettings, now_us: int, *, is_protected: bool = False
+    history: History,
+    settings: ArchiveSettings,
+    now_us: int,
+    *,
+    is_protected: bool = False,
+    keys: str = "",
 ) -> bool:
     """Return True if the last run has no base, or its base is too old or too many entries behind.
 
     An idle zone needs no new base. An entry that a wrong clock has dated in the future needs a base
     after it, because a restore to a time would stop at that entry. If the zone ``is_protected``, it
     needs a base with protected credentials, so that the files with their former values can expire.
+    It also needs one that is sealed for the present ``keys``, so that those alone restore it.
     """
     if not history.runs or not (bases := _dated(run := history.runs[-1], now_us)):
         return True
     base = bases[-1]
-    if is_protected and not base.is_protected:
+    if (is_protected and not base.is_protected) or keys != base.keys:
         return True
     if is_future(run.until_us, now_us) and any(
         is_future(segment.time_us, now_us) and segment.end.at > base.end.at

@@ -8,6 +8,7 @@ from oned.storage import snapshot
 from oned.storage.archive import local_log, retention, timestamps
 from oned.storage.archive.catalog import Base, History, Name
 from oned.storage.archive.files import Archive
+from oned.storage.archive.sealing import Seal
 from oned.storage.sealed.keys import NO_KEYS, Keyring
 
 
@@ -32,11 +33,11 @@ def keep_up(
     history = archive.history(name)
     with local_log.opened(database) as log:
         is_protected = log.is_protected()
-    if retention.is_base_due(history, settings, timestamps.now(), is_protected=is_protected):
+        seal = Seal.choose(log.reader, settings, keyring)
+    now = timestamps.now()
+    if retention.is_base_due(history, settings, now, is_protected=is_protected, keys=seal.mark):
         path = scratch / "base"
-        base = _export(database, name, path)
-        if settings.encrypt:
-            base = archive.seal(name, base, path)
+        base = seal.apply(name, _export(database, name, path)._replace(keys=seal.mark), path)
         archive.put(name, base, path)
         history = History.of(name, [*history.files(), base])
     if not may_delete:

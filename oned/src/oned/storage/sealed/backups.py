@@ -52,13 +52,13 @@ class Manifest(msgspec.Struct):
         return [f"the backup lacks {name}: {reason}" for name, reason in self.left_out.items()]
 
 
-def seal(path: Path, target: Path, manifest: Manifest, key: SealingKey) -> None:
+def seal(path: Path, target: Path, manifest: Manifest, *keys: SealingKey) -> None:
     """Encrypt and sign the plain backup ``path`` with its ``manifest``, and write the result to
-    ``target``.
+    ``target``, for one or two ``keys``.
 
-    Raises ``StorageError`` if the key is damaged or I/O fails.
+    Raises ``StorageError`` if a key is damaged or I/O fails.
     """
-    envelope.seal(path, target, key, purpose=_PURPOSE, details=manifest)
+    envelope.seal(path, target, *keys, purpose=_PURPOSE, details=manifest)
 
 
 def unseal(path: Path, target: Path, key: RecoveryKey) -> Manifest:
@@ -90,7 +90,7 @@ def opened(path: Path, keyring: Keyring) -> Manifest | None:
             anyone who can replace a sealed file could otherwise avoid the signature.
     """
     if envelope.is_sealed(path):
-        return unseal(path, path, keyring.recovery_key(path.name))
+        return unseal(path, path, keyring.opening_key(path.name))
     if keyring.given:
         raise StorageError(
             f"{path.name} is not a sealed backup, so the recovery key cannot verify its author."

@@ -2,8 +2,11 @@
 
 A sealed file is a tar archive in age's format, so ``age -d | tar x`` opens it too. Its members are
 ``label.json``, the label's Ed25519 signature ``label.sig``, and ``content``. The label has the
-content's checksum and purpose. Anyone can encrypt to a recipient, so nothing but the three members
+content's checksum and purpose. Anyone can encrypt to a recipient, so nothing but the members
 is parsed before the signature is verified.
+
+A file may be sealed for a second key too. That key's signature, ``second.sig``, comes last, where
+release 0.7 ignores it.
 """
 
 import io
@@ -12,6 +15,7 @@ import tarfile
 import tempfile
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import product
 from pathlib import Path
 from typing import IO, Self
 
@@ -22,13 +26,14 @@ lazy import pyrage
 from oned.base.errors import NewerRelease, StorageError
 from oned.storage import snapshot
 from oned.storage.engine import replacing, translated
-from oned.storage.sealed.keys import KeyMissing, RecoveryKey, SealingKey
+from oned.storage.sealed.keys import GIVE_A_KEY, KeyMissing, RecoveryKey, SealingKey
 
 FORMAT = 1
 LABEL_BYTES = 64 << 20
 
 _MAGIC = b"age-encryption.org/"
 _SIGNATURE_BYTES = 64
+_SECOND = "second.sig"
 _BLOCK = 1 << 20
 
 
@@ -46,12 +51,19 @@ def is_sealed(path: Path) -> bool:
 
 
 def seal(
-    path: Path, target: Path, key: SealingKey, *, purpose: str, details: object = None
+    path: Path,
+    target: Path,
+    key: SealingKey,
+    second: SealingKey | None = None,
+    *,
+    purpose: str,
+    details: object = None,
 ) -> None:
     """Sign and encrypt the file ``path``, and write the result atomically to ``target``.
 
     ``target`` may be ``path`` itself. ``purpose`` and ``details`` go into the label: ``unseal``
-    demands the same purpose, and returns the details as JSON.
+    demands the same purpose, and returns the details as JSON. The recovery key of ``second``
+    opens and verifies the file too.
 
     Raises:
         StorageError: the key is damaged, or I/O failed.
@@ -71,10 +83,12 @@ def seal(
                     "label.json": io.BytesIO(label),
                     "label.sig": io.BytesIO(key.signer().sign(label)),
                     "content": content,
+                    **({_SECOND: io.BytesIO(second.signer().sign(label))} if second else {}),
                 }
             )
+            recipients = key.recipients() + (second.recipients() if second else [])
             with _Sink(file) as sink:
-                pyrage.encrypt_io(_Source(blocks), sink, key.recipients())
+                pyrage.encrypt_io(_Source(blocks), sink, recipients)
     except OSError as error:
         raise translated(error, f"seal {path.name}") from error
     except pyrage.EncryptError as error:
@@ -121,7 +135,7 @@ def _decrypt(path: Path, archive: IO[bytes], key: RecoveryKey) -> None:
             pyrage.decrypt_io(file, sink, key.identities)
         except pyrage.DecryptError:
             raise KeyMissing(
-                f"{path.name} was sealed for another recovery key, or its beginning is damaged"
+                f"{path.name} was sealed for another key, or its beginning is damaged: {GIVE_A_KEY}"
             ) from None
         except OSError:
             raise StorageError(f"{path.name} is damaged or incomplete") from None
@@ -135,8 +149,8 @@ def _read_label(archive: IO[bytes], key: RecoveryKey, name: str) -> _Label:
         NewerRelease: its format is unknown.
     """
     text = _read_member(archive, "label.json", LABEL_BYTES)
-    signature = _read_member(archive, "label.sig", _SIGNATURE_BYTES)
-    for author in key.sealing_keys():
+    signatures = [_read_member(archive, "label.sig", _SIGNATURE_BYTES), *_peek_second(archive)]
+    for author, signature in product(key.sealing_keys(), signatures):
         with suppress(InvalidSignature):
             author.signer().public_key().verify(signature, text)
             label = msgspec.json.decode(text, type=_Label)
@@ -144,6 +158,21 @@ def _read_label(archive: IO[bytes], key: RecoveryKey, name: str) -> _Label:
                 raise NewerRelease(f"{name} is sealed in format {label.format}, not {FORMAT}")
             return label
     raise _forged(name)
+
+
+def _peek_second(archive: IO[bytes]) -> list[bytes]:
+    """Return the signature after the content, if any. The stream stays at the content's header."""
+    start = archive.tell()
+    try:
+        end = archive.seek(0, io.SEEK_END)
+        archive.seek(start)
+        size = _read_header(archive, "content", end)
+        archive.seek(size + -size % tarfile.BLOCKSIZE, io.SEEK_CUR)
+        return [_read_member(archive, _SECOND, _SIGNATURE_BYTES)]
+    except tarfile.TarError:
+        return []
+    finally:
+        archive.seek(start)
 
 
 def _forged(name: str) -> StorageError:

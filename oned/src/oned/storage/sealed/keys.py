@@ -5,6 +5,8 @@ No error quotes a key file's content.
 
 import os
 import re
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Self
@@ -15,7 +17,12 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 lazy import pyrage
 
 from oned.base import textfiles
-from oned.base.errors import StorageError
+from oned.base.errors import ConfigError, StorageError
+from oned.config import Config, environment_file, load_config, load_environment
+from oned.model.common import sealing
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
 from oned.storage.engine import sync_path, translated
 
 FOLDER = "sealing"
@@ -24,14 +31,20 @@ FOLDER = "sealing"
 SEALING_KEY = "sealing_key"
 RECOVERY_KEY = "recovery_key"
 FILE_BYTES = 16 * 1024
+GIVE_A_KEY = (
+    "give --recovery-key FILE, with the recovery key that the zone had then, or if it had none, a"
+    " copy of its .one/one_key of that time"
+)
 
 _SIGNING_PREFIX = "ONEZONE-SIGNING-KEY-"
 _SIGNING_INFO = b"onezone signing key 1"
+_IDENTITY_INFO = b"onezone identity 1"
+_AGE_LINE = re.compile(rf"age1|AGE-SECRET|{_SIGNING_PREFIX}", re.IGNORECASE)
 _SEALING_LINES = re.compile(rf"(age1[0-9a-z]{{58}})\n{_SIGNING_PREFIX}([0-9A-Fa-f]{{64}})")
 
 
 class KeyMissing(StorageError):
-    """The recovery key for a file is not available. The file itself may be intact."""
+    """The key that opens a file is not available. The file itself may be intact."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +96,12 @@ class RecoveryKey:
     @classmethod
     def generate(cls) -> Self:
         return cls([pyrage.x25519.Identity.generate()])
+
+    @classmethod
+    def derived(cls, one_key: AttributeCipher) -> Self:
+        """Return the key that everybody who has this ``one_key`` can compute."""
+        secret = HKDF(SHA256(), 32, None, _IDENTITY_INFO).derive(one_key.keys[0])
+        return cls([pyrage.x25519.Identity.from_str(_bech32("age-secret-key-", secret).upper())])
 
     @classmethod
     def read(cls, path: Path) -> Self:
@@ -138,39 +157,61 @@ class Keyring:
 
     Attributes:
         folder: the server's ``FOLDER``; empty if there is no server.
-        given: the path of a recovery key that the user has named, or empty.
+        given: the path of a recovery key or ``one_key`` that the user has named, or empty.
+        one_keys: the paths at which the server's ``one_key`` may be, in order.
     """
 
     folder: str = ""
     given: str = ""
+    one_keys: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, config_path: Path, given: Path | None = None) -> Self:
-        """Return the keyring in the folder beside oned.conf.
+        """Return the keyring of the server with this oned.conf, which need not exist.
 
-        ``given``, or else ``ONED_RECOVERY_KEY``, names a recovery key file to use instead of the
-        folder's.
+        ``given``, or else ``ONED_RECOVERY_KEY``, names a further key file that opens files.
         """
         named = str(given or os.environ.get("ONED_RECOVERY_KEY", ""))
-        return cls(str(config_path.absolute().with_name(FOLDER)), named)
+        path = config_path.absolute()
+        return cls(str(path.with_name(FOLDER)), named, _one_key_places(path))
 
     def seals(self) -> bool:
-        """Return True if there is a sealing key file, which turns sealing on.
+        """Return True if a sealing key is installed, so that backups need the recovery key.
 
-        An unusable key counts too, so that sealing fails instead of leaving files unencrypted.
+        An unusable key counts too, so that sealing fails instead of falling back to ``one_key``.
         """
         return self._has(SEALING_KEY)
 
-    def opens(self) -> bool:
-        """Return True if the user has named a recovery key, or the key folder has one."""
-        return bool(self.given) or self._has(RECOVERY_KEY)
+    def seals_at(self, level: int) -> bool:
+        """Return True if a zone of this ``level`` has its backups sealed.
+
+        Release 0.7 does not know the derived key, and a zone can return to it below level 9.
+        """
+        return level >= Level.SAFE_DEFAULTS or self.seals()
 
     def sealing_key(self) -> SealingKey:
-        """Read the sealing key; raises StorageError."""
+        """Read the installed sealing key; raises StorageError."""
         path = Path(self.folder, SEALING_KEY)
         if not self.seals():
             raise StorageError(f"there is no sealing key {path}: see 'onedb seal --help'")
         return SealingKey.read(path)
+
+    def derived_key(self, zone: Reader | None = None) -> RecoveryKey:
+        """Return the key that is derived from the server's ``one_key``.
+
+        With ``zone``, that must be the one_key of this database. A former one may then stand in,
+        because the files are replaced before the zone adopts a new key.
+
+        Raises:
+            KeyMissing: there is no such file.
+        """
+        for one_key in self._read_one_keys(with_former=zone is not None):
+            if zone is None or sealing.is_zones_key(zone, one_key):
+                return RecoveryKey.derived(one_key)
+        place = f" {self.one_keys[0]}" if self.one_keys else ""
+        raise KeyMissing(
+            f"nothing can be sealed without the zone's key{place}: copy one_key from another server"
+        )
 
     def recovery_key(self, needed_for: str) -> RecoveryKey:
         """Read the recovery key that the user has named, or else the one in the key folder.
@@ -178,15 +219,33 @@ class Keyring:
         Raises ``KeyMissing`` if there is none or it is invalid. ``needed_for`` names the sealed
         file in that error.
         """
-        path = Path(self.given or Path(self.folder, RECOVERY_KEY))
-        if not self.opens():
-            raise KeyMissing(
-                f"{needed_for} is sealed: give --recovery-key FILE. A standby needs it in {path}"
-            )
+        if not (self.given or self._has(RECOVERY_KEY)):
+            raise KeyMissing(f"{needed_for} is sealed: {GIVE_A_KEY}")
         try:
-            return RecoveryKey.read(path)
+            return RecoveryKey.read(Path(self.given or Path(self.folder, RECOVERY_KEY)))
         except StorageError as error:
             raise KeyMissing(str(error)) from None
+
+    def opening_key(self, needed_for: str) -> RecoveryKey:
+        """Return all keys that open files here: the recovery key, and those of each ``one_key``.
+
+        Raises ``KeyMissing`` as ``recovery_key`` does, unless there is a one_key.
+        """
+        keys = [RecoveryKey.derived(one_key) for one_key in self._read_one_keys(with_former=True)]
+        if self.given and (copy := _read_copy(Path(self.given))):
+            keys.append(RecoveryKey.derived(copy))
+        elif self.given or self._has(RECOVERY_KEY) or not keys:
+            keys.append(self.recovery_key(needed_for))
+        return RecoveryKey([identity for key in keys for identity in key.identities])
+
+    def _read_one_keys(self, *, with_former: bool) -> Iterator[AttributeCipher]:
+        """Yield the usable ``one_keys``, and ``with_former`` then files such as one_key.old."""
+        paths = list(map(Path, self.one_keys))
+        if with_former:
+            paths += [it for path in paths for it in sorted(path.parent.glob(f"{path.name}.*"))]
+        for path in paths:
+            with suppress(OSError, ValueError):
+                yield AttributeCipher(textfiles.read_key(path))
 
     def _has(self, name: str) -> bool:
         """Return True if the key folder has the file ``name``, or exists but cannot be searched."""
@@ -199,6 +258,47 @@ class Keyring:
 
 
 NO_KEYS = Keyring()
+
+
+def _one_key_places(config_path: Path) -> tuple[str, ...]:
+    """Return the paths at which the server with this oned.conf may have its ``one_key``.
+
+    The state directory is among them, because ONE_AUTH may name the login of a command's user.
+    """
+    variables = environment_file.merged(environment_file.read(config_path)[0], os.environ)
+    try:
+        config = load_config(config_path, variables)
+    except ConfigError:
+        config = Config()
+    try:
+        environment = load_environment(config, variables)
+    except ConfigError:
+        return ()
+    folders = (environment.key_file.parent, config.peer.directory, environment.var / ".one")
+    return tuple(dict.fromkeys(str(it.absolute() / environment.key_file.name) for it in folders))
+
+
+def _read_copy(path: Path) -> AttributeCipher | None:
+    """Return the ``one_key`` in a file that the user has named; None if it has something else."""
+    with suppress(StorageError, OSError, ValueError):
+        lines = _read_lines(path, "key").values()
+        if lines and not any(map(_AGE_LINE.match, lines)):
+            return AttributeCipher(textfiles.read_key(path))
+    return None
+
+
+def _bech32(prefix: str, data: bytes) -> str:
+    """Encode ``data`` as BIP 173 says. pyrage reads a key only in this form."""
+    bits = "".join(f"{byte:08b}" for byte in data)
+    words = [int(bits[at : at + 5].ljust(5, "0"), 2) for at in range(0, len(bits), 5)]
+    head = [ord(it) >> 5 for it in prefix] + [0] + [ord(it) & 31 for it in prefix]
+    check = 1
+    for word in (*head, *words, *bytes(6)):
+        top, check = check >> 25, (check & 0x1FFFFFF) << 5 ^ word
+        for bit, term in enumerate((0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)):
+            check ^= term * (top >> bit & 1)
+    words += [(check ^ 1) >> shift & 31 for shift in range(25, -1, -5)]
+    return prefix + "1" + "".join("qpzry9x8gf2tvdw0s3jn54khce6mua7l"[word] for word in words)
 
 
 def _read_lines(path: Path, what: str) -> dict[int, str]:

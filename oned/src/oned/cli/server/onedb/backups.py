@@ -4,6 +4,7 @@ import json
 import os
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import asdict
 from datetime import UTC, datetime
 from pathlib import Path
@@ -13,7 +14,7 @@ from urllib.parse import quote
 import click
 import msgspec
 
-from oned.base.errors import OnedError, StorageError
+from oned.base.errors import ConfigError, OnedError, StorageError
 from oned.cli.client import client_from_environment
 from oned.cli.command import argument
 from oned.cli.credentials import find_session
@@ -33,11 +34,14 @@ from oned.cli.server.onedb.group import (
 )
 from oned.cli.settings import default_path
 from oned.cli.terminal import echo
+from oned.model.common import sealing
+from oned.model.tables import attributes, levels
 from oned.server import restoring
 from oned.storage import backup, locations
 from oned.storage.export import Export
+from oned.storage.inspection import frozen_table
 from oned.storage.sealed import envelope
-from oned.storage.sealed.keys import Keyring
+from oned.storage.sealed.keys import KeyMissing, Keyring
 from oned.storage.snapshot import Header, read_header
 
 FAILED = 1
@@ -115,8 +119,8 @@ def write_backup(  # noqa: PLR0917 - an option each
     is retried for ONE_REACH_SECONDS (default 0); --require-current waits as long for a local one.
 
     The server may be running, and any server of the zone will do: a follower's backup contains what
-    the follower has applied. The file contains password hashes; only its owner can read it.
-    After "onedb seal", the server verifies it, adds the zone's keys and settings, and seals it.
+    the follower has applied. The server verifies it, adds the zone's keys and settings, and seals
+    it: for the recovery key (see "onedb seal"), or if the zone has none, for its one_key.
     """
     started = time.monotonic()
     try:
@@ -138,7 +142,7 @@ def write_backup(  # noqa: PLR0917 - an option each
                     reason = freshness.wait_until_current(config_path, seconds)
                     freshness.report(reason, is_fatal=require_current)
                 written = backup.write(Path(source), path)
-                if not plain and _seals(database, config_path):
+                if not plain and _seals(path, database, config_path):
                     written = sealer.seal(config_path, path, path, start=verify)
                 for warning in written.warnings:
                     echo(f"Warning: {warning}", err=True)
@@ -187,6 +191,7 @@ def write_backup(  # noqa: PLR0917 - an option each
     echo(f"Backup of {source} up to entry {header.index} stored in {location} ({size} bytes)")
     echo(
         f"It is sealed. Use 'onedb restore {location} --recovery-key FILE' to bring the zone back."
+        " FILE is the recovery key, or if the zone has none, a copy of its one_key."
         if is_sealed
         else f"Use 'onedb restore {location}' to make a database of it."
     )
@@ -194,24 +199,29 @@ def write_backup(  # noqa: PLR0917 - an option each
     return 0
 
 
-def _seals(database: Path | None, config_path: Path) -> bool:
-    """Return True if a backup of ``database`` (None: this server's own) is to be sealed.
+def _seals(plain: Path, database: Path | None, config_path: Path) -> bool:
+    """Return True if ``plain``, a backup of ``database`` (None: this server's), is to be sealed.
 
-    That needs a sealing key on this server. Even with a key, any other database is not sealed, and
-    a warning says so.
+    That of a database whose keys are not on this machine is not, and a warning says so.
     """
-    if not Keyring.of(config_path).seals():
-        return False
-    if database and database.resolve() != database_path(None, config_path).resolve():
-        echo(f"Warning: {database} is not this server's, so its backup is not sealed", err=True)
-        return False
-    return True
+    keyring = Keyring.of(config_path)
+    with frozen_table(plain, attributes.TABLE) as zone:
+        if not keyring.seals_at(levels.of(zone)):
+            return False
+        with suppress(ConfigError, KeyMissing):
+            own = database_path(None, config_path)
+            if not database or database.resolve() == own.resolve():
+                return True
+            if not sealing.is_zones_key(zone, None) and keyring.derived_key(zone):
+                return True  # It is a copy of this zone's.
+    echo(f"Warning: {database} is not this server's, so its backup is not sealed", err=True)
+    return False
 
 
 def _download(server: str, path: Path, form: str, deposit: str, *, require_current: bool) -> Export:
     """Download a backup from ``server`` to ``path``, and return its header, checksum and size.
 
-    ``form`` is "plain" for an unsealed backup, "" to seal it if the server has a key, or "started"
+    ``form`` is "plain" for an unsealed backup, "" for a sealed one, or "started"
     to also test it with a temporary server before sealing. ``deposit``, if not empty, names an
     encrypted file that the sealed backup must include. A backup that may be outdated causes a
     warning, or with ``require_current`` raises ``Outdated``.

@@ -29,8 +29,7 @@ from oned.server.sealing import credentials, deposits, installing
 from oned.server.sealing.layout import VARIABLES, Layout
 from oned.server.sealing.replacements import Replacements, content_of
 from oned.storage.inspection import frozen
-from oned.storage.sealed import keys
-from oned.storage.sealed.backups import File, Manifest
+from oned.storage.sealed.backups import Manifest
 from oned.storage.sealed.keys import KeyMissing, Keyring
 from oned.storage.store import Store
 
@@ -125,16 +124,6 @@ class FirstServer:
             if not replace_files:
                 return current, environ, True
         return installing.adapt(manifest, self._config_path, environ, self._notes), environ, False
-
-    def keep_recovery_key(self, keyring: Keyring) -> None:
-        """Write the recovery key into the keyring's folder on this machine.
-
-        A standby zone needs that key to decrypt the archived log of the zone that it follows.
-        """
-        path = Path(keyring.folder, keys.RECOVERY_KEY)
-        key = File(keyring.recovery_key("the archive").text().encode(), deposits.MODE, True)
-        self._changes.put(path, key, self.machine().owner())
-        self._notes.append(f"The standby keeps the recovery key in {path}.")
 
     def rebuild(self, store: Store, also: Change) -> None:
         """Rewrite the restored database ``store`` so that this server is the zone's only voter.

@@ -107,7 +107,7 @@ def check(
     if location:
         raise click.UsageError("--backup is for --repair. Otherwise nothing is changed")
     if endpoint:
-        with _copy(live.connect(endpoint), scratch) as (_, copy):
+        with _copy(live.connect(endpoint), scratch) as copy:
             findings = _check(copy).findings
     else:
         findings = _check(database_path(database, config_path)).findings
@@ -169,14 +169,14 @@ def _on_a_slave(finding: Finding) -> Finding:
 
 
 @contextmanager
-def _copy(client: Client, scratch: Path) -> Iterator[tuple[Path, Path]]:
-    """Download a server's backup and restore it. Yield the temporary backup and database paths."""
+def _copy(client: Client, scratch: Path) -> Iterator[Path]:
+    """Download a server's backup and restore it. Yield the temporary database's path."""
     with ends_in_order(), scratch_directory(scratch) as directory:
         fetched = Path(directory) / f"zone{locations.SUFFIX}"
         database = Path(directory) / "one.db"
         client.fetch_backup(fetched)
         backup.restore(fetched, database)
-        yield fetched, database
+        yield database
 
 
 def _leader(client: Client) -> Client:
@@ -212,14 +212,18 @@ def _repair(client: Client, scratch: Path, location: str | None, *, force: bool)
     def check_leader() -> _Result:
         """Download a fresh copy of the leader's data, check it, and return the result.
 
-        With ``--backup``, the first copy that is downloaded is also stored there.
+        With ``--backup``, a sealed backup is stored there first, once.
         """
         nonlocal location
-        with _copy(_leader(client), scratch) as (fetched, copy):
-            if location:
-                locations.place(location).put(fetched, replace=force)
-                echo(f"Backup stored in {location}")
-                location = None
+        leader = _leader(client)
+        if location:
+            with ends_in_order(), scratch_directory(scratch) as directory:
+                sealed = Path(directory) / f"zone{locations.SUFFIX}"
+                leader.fetch_backup(sealed, "")
+                locations.place(location).put(sealed, replace=force)
+            echo(f"Backup stored in {location}")
+            location = None
+        with _copy(leader, scratch) as copy:
             return _check(copy)
 
     repaired = 0

@@ -131,7 +131,7 @@ recovery_key_option = click.option(
     "--recovery-key",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="The key for a sealed backup or an encrypted archive",
+    help="The key that opens a backup or an archive: the recovery key, or a copy of one_key",
 )
 
 

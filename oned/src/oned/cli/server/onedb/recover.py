@@ -179,7 +179,7 @@ def _is_in_use(database: Path) -> bool:
 def _require_zones_key(keyring: Keyring) -> None:
     """Raise ``StorageError`` if the user's recovery key is not the one that is sealed for."""
     if keyring.given:
-        keys = keyring.recovery_key("the CA").sealing_keys()
+        keys = keyring.opening_key("the CA").sealing_keys()
         if keyring.seals() and keyring.sealing_key() not in keys:
             raise StorageError(f"{_UNCHANGED}{keyring.given} is another recovery key")
 
@@ -395,8 +395,6 @@ class _Rebuild:
         options = self._options
         source = self._source_of(chosen)
         self._install()
-        if options.standby and options.keyring.given:
-            self.server.keep_recovery_key(options.keyring)
         place = options.place()
         config, environment = settings(options.config_path)
         rebuild = self.server.rebuild

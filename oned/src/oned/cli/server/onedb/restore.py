@@ -339,7 +339,7 @@ def _require_key(location: str, keyring: Keyring) -> None:
     """
     with suppress(OSError):
         if Path(location).is_file() and envelope.is_sealed(Path(location)):
-            keyring.recovery_key(location)
+            keyring.opening_key(location)
 
 
 def _what_next(

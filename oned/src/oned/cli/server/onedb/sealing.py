@@ -1,7 +1,4 @@
-"""``onedb seal`` and ``onedb unseal``: turn on sealed backups, and unpack one.
-
-Opening a sealed backup takes the recovery key.
-"""
+"""``onedb seal`` and ``onedb unseal``: give a zone a recovery key, and unpack a backup."""
 
 import os
 from pathlib import Path
@@ -53,10 +50,10 @@ def seal(
     *,
     force: bool,
 ) -> None:
-    """Seal future backups: include the zone's keys, and encrypt them for a recovery key.
+    """Seal future backups for a recovery key, instead of the zone's one_key.
 
-    A sealed backup is encrypted and signed, and also has the zone's keys, certificates, settings
-    and hook scripts. With the recovery key, "onedb restore" turns it into a working server.
+    No server can open them then, so they also hold the zone's CA and root's files. With the
+    recovery key, "onedb restore" turns one into a working server.
 
     Run this as root on the server with the CA. It needs no restart. The other servers follow when
     they join, or at their next "oned pki renew", which runs daily. No server keeps the recovery
