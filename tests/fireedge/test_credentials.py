@@ -1,7 +1,6 @@
 """Logins and second factors through FireEdge's REST API, before and after the zone is protected.
 
-The zone has STRICT_TOKEN_EXPIRY. Only FireEdge's server has to be built. The requests are those
-that its pages send.
+Only FireEdge's server has to be built. The requests are those that its pages send.
 """
 
 import base64
@@ -24,7 +23,6 @@ from lab import slapd
 from lab.processes import wait_until
 from oned.api.logins.ldap.client import ldap3
 from oned.cli.server.local_zone import LocalZone
-from oned.config import profile
 from tests.console.demo import Demo
 from tests.fireedge.cloud import find, shown
 from tests.fireedge.server import FireEdge
@@ -113,7 +111,7 @@ def demo(ldap_conf, tmp_path_factory):
     demo = Demo(tmp_path_factory.mktemp("demo"), dict(os.environ))
     LocalZone(demo.directory).prepare(3, base_port=None, election_timeout_ms=None)
     for path in demo.directory.glob("*/oned.conf"):
-        text = profile.with_token_rule(path.read_text())
+        text = path.read_text()
         path.write_text(f'{text}\nDEFAULT_AUTH=ldap\nLDAP_AUTH_CONF="{ldap_conf}"\n')
     try:
         # Only a new demo is protected from the start.

@@ -81,7 +81,6 @@ EXCEPTIONS = {
         "MIN_PASSWORD_LENGTH|OIDC/REQUIRED_CLAIM",
         ".*",
     ),
-    "The same mistakes in `STRICT_TOKEN_EXPIRY`": ("oned.conf", "STRICT_TOKEN_EXPIRY", ".*"),
     "A mistake in a [setting that decides what is kept]": (
         "oned.conf",
         r"(AUDIT|RETENTION|HOOK_LOG_CONF)(/\w+)?|RAFT/LOG_RETENTION|\w+_EXPIRATION_TIME",

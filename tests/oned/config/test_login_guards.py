@@ -11,7 +11,6 @@ from oned.config.reader import parse_config
 
 TLS = "API_TLS=[CERTIFICATE=/a, KEY=/b"
 LENGTH = attrgetter("min_password_length")
-STRICT = attrgetter("strict_token_expiry")
 HSTS = attrgetter("api_tls.hsts_seconds")
 
 
@@ -25,9 +24,6 @@ HSTS = attrgetter("api_tls.hsts_seconds")
         ("OIDC=[MIN_PASSWORD_LENGTH=12]", LENGTH, 12),
         ("MIN_PASSWORD_LENGTH=1 MIN_PASSWORD_LENGTH=12", LENGTH, 12),
         ("MIN_PASSWORD_LENGTH=12 MIN_PASSWORD_LENGTH=1", LENGTH, 12),
-        ("STRICT_TOKEN_EXPIRY=maybe", STRICT, True),
-        ("STRICT_TOKENS=YES", STRICT, True),
-        ("STRICT_TOKEN_EXPIRY=NO STRICT_TOKEN_EXPIRY=YES", STRICT, True),
         (f"{TLS}, HSTS_MAX_AGE=long]", HSTS, 3600),
         (f"{TLS}, HSTS_MAX_AGE=0, HSTS_MAX_AGE=9]", HSTS, 3600),
         (f"{TLS}, HSTS=600]", HSTS, 600),
@@ -72,6 +68,11 @@ def test_a_password_needs_eight_characters_also_with_the_file_of_an_earlier_rele
     config = parse_config(text)
     assert (config.min_password_length, config.warnings) == (8, ())
     assert digests(config)["MIN_PASSWORD_LENGTH"] == hashlib.sha256(b'"1"').hexdigest()[:12]
+
+
+@pytest.mark.parametrize("value", ["YES", "NO"])
+def test_a_file_with_the_former_switch_for_tokens_passes_the_check(value):
+    assert not parse_config(f"STRICT_TOKEN_EXPIRY = {value}").hazards
 
 
 def test_equal_repetitions_and_similar_settings_are_no_mistakes():

@@ -1,4 +1,4 @@
-"""With STRICT_TOKEN_EXPIRY, what an expiring token creates ends with it, in the API and console."""
+"""What an expiring token creates ends with it, in the API and console."""
 
 import xmlrpc.client
 from asyncio import to_thread
@@ -16,11 +16,6 @@ from tests.oned.console.browser import describe, submit
 
 ADMIN, ALICE, SHORT = "oneadmin:opennebula", "alice:a-secret", "alice:short-word"
 REFUSED = "An expiring token cannot change its user's"
-
-
-@pytest.fixture
-def config(config, request):
-    return replace(config, strict_token_expiry=getattr(request, "param", True))
 
 
 @pytest.fixture
@@ -96,13 +91,6 @@ async def test_passwords_endless_tokens_and_services_have_no_limit(api, database
     assert (await api(service, "user.update", 2, IN_SUNSTONE, 1))[0]
     assert (await api("alice:number-0", "user.passwd", 2, "other-word"))[0]
     assert (await api(service, "user.passwd", 2, "another-word"))[0]
-
-
-@pytest.mark.parametrize("config", [False], indirect=True)
-async def test_without_the_setting_a_token_renews_itself(api, database):
-    assert (await api(SHORT, "user.login", "alice", "short-word", 3600))[0]
-    assert expiries(database)["short-word"] > SYSTEM.wall() + 3000
-    assert (await api(SHORT, "user.passwd", 2, "other-word"))[0]
 
 
 async def test_the_console_has_the_same_limits_and_names_them(api, alice, database):

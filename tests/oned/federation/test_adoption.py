@@ -241,7 +241,7 @@ async def test_what_a_zone_has_revoked_while_alone_does_not_return_unnoticed(wor
 @scenario
 async def test_replacing_leaves_objects_without_an_owner(world):
     master, zone = await diverged(world)
-    vm = await add_vm(zone, "bob", "of-bob")
+    vm = await add_vm(zone, "bob", "word-of-bob")
     await join(zone, await token_for(master), replace=True)
     await world.settle()
     assert zone.names()[2:] == ["alice", "eve"]

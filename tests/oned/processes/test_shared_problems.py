@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 
 SECONDS = 60
 OF_A_BUSY_MACHINE = {"cpu", "disk_speed", "disk_space", "disks_slow", "flapping"}
-LACKS = {"unsealed", "plain_credentials", "no_retention", "renewable_tokens"}
+LACKS = {"unsealed", "plain_credentials", "no_retention"}
 """The parts of ``not_production``, which have series of their own."""
 
 

@@ -95,7 +95,6 @@ def test_the_servers_read_the_minimum_length_and_hsts():
 def test_the_profile_makes_the_expiry_of_tokens_strict_unless_the_spec_objects(spec, line):
     config = parse_config(build_oned_conf(build_zone(**spec).with_profile()))
     assert (config.attributes.get("STRICT_TOKEN_EXPIRY") or None) == line
-    assert config.strict_token_expiry == (line == "YES")
 
 
 def test_the_operator_verifies_the_servers_hashes():

@@ -29,7 +29,7 @@ class _Guard:
         field: the dataclass field that declares it.
         synonyms: a pattern for names that stand for it, but are not spelt like it.
         fallback: applies if a value cannot be read, or if texts conflict. Among numbers, the
-            largest applies, and YES before NO.
+            largest applies.
     """
 
     holder: str
@@ -40,7 +40,6 @@ class _Guard:
 
 _GUARDS = {
     "MIN_PASSWORD_LENGTH": _Guard("", "min_password_length", "PASS.*LEN|LEN.*PASS", 64),
-    "STRICT_TOKEN_EXPIRY": _Guard("", "strict_token_expiry", "STRICT.*TOKEN|TOKEN.*STRICT", True),
     # Only an hour, because browsers would remember a wrong guess.
     "API_TLS/HSTS_MAX_AGE": _Guard("api_tls", "hsts_seconds", "HSTS", 3600),
     # A guessed requirement could suspend accounts.

@@ -54,16 +54,6 @@ def with_retention(text: str) -> str:
     return with_attributes(text, f"RETENTION = [ {items} ]", ["RETENTION"])
 
 
-def has_token_rule(config: Config) -> bool:
-    """Return True if somebody has chosen a value of STRICT_TOKEN_EXPIRY, even NO."""
-    return config.strict_token_expiry or "STRICT_TOKEN_EXPIRY" in config.attributes
-
-
-def with_token_rule(text: str) -> str:
-    """Return the oned.conf ``text`` with STRICT_TOKEN_EXPIRY on. Raises ``TemplateError``."""
-    return with_attributes(text, "STRICT_TOKEN_EXPIRY = YES", ["STRICT_TOKEN_EXPIRY"])
-
-
 class Setting(NamedTuple):
     """An attribute of oned.conf that the profile adds, unless somebody has chosen its value.
 
@@ -84,12 +74,6 @@ SETTINGS = (
         with_retention,
         f"purge VMs {RETENTION['DONE_VM_DAYS']} days after their end, history after"
         f" {RETENTION['HISTORY_DAYS']} days, and accounting after {RETENTION['ACCOUNTING_DAYS']}",
-    ),
-    Setting(
-        "STRICT_TOKEN_EXPIRY",
-        has_token_rule,
-        with_token_rule,
-        "stop expiring login tokens from renewing themselves",
     ),
 )
 

@@ -435,7 +435,6 @@ class Config:
     min_password_length: int = lenient(
         "MIN_PASSWORD_LENGTH", kinds.PasswordLength(1, 64), kinds.PASSWORD_LENGTH_MIN
     )
-    strict_token_expiry: bool = lenient("STRICT_TOKEN_EXPIRY", types.BOOLEAN, False)
 
     @property
     def names_api_certificate(self) -> bool:

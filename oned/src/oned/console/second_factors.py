@@ -61,7 +61,7 @@ class SecondFactors:
             self._record(holder, address, "UNSUPPORTED_FACTOR")
             raise Refusal(403, _UNSUPPORTED)
         is_expiring = holder.token is not None and holder.token.expires != NEVER
-        if not secret and is_expiring and services.config.strict_token_expiry:
+        if not secret and is_expiring:
             raise Refusal(403, "To set up a second factor, log in without a token")
         pending = holder._replace(proof=Proof.PENDING)
         ticket = services.tickets.issue(pending, CHALLENGE_SECONDS, began=began)

@@ -543,14 +543,6 @@ NO_RETENTION = Problem(
     "Set RETENTION. To keep everything, write 'RETENTION = [ DONE_VM_DAYS = 0 ]'.",
 )
 
-RENEWABLE_TOKENS = Problem(
-    "renewable_tokens",
-    Severity.NOTICE,
-    Subject.ZONE,
-    "A server's oned.conf has no STRICT_TOKEN_EXPIRY, so an expiring token can create endless ones",
-    "Set STRICT_TOKEN_EXPIRY to YES, or to NO if scripts must renew their tokens with tokens.",
-)
-
 # --- objects ----------------------------------------------------------------------------------
 
 VM_BACKUPS = Problem(

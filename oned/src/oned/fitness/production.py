@@ -18,7 +18,6 @@ LACKS = (
     problems.UNSEALED,
     problems.NO_BACKUPS,
     problems.NO_RETENTION,
-    problems.RENEWABLE_TOKENS,
 )
 """In the order of the profile."""
 

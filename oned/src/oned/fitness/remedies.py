@@ -45,8 +45,6 @@ _KUBERNETES = {
     "peer_names": "Repair the cluster's DNS. Meanwhile, the last known addresses are used.",
     "peers": _POLICIES,
     "plain_credentials": f"Read {cite('protect-credentials')}, then set spec.protectCredentials.",
-    "renewable_tokens": "Set spec.strictTokenExpiry to true, or to false if scripts must renew"
-    " their tokens with tokens.",
     "server_endpoint": "A pod's name is its address, so this volume may belong to another pod or"
     f" zone. Run 'kubectl onezone status {_ZONE}'.",
     "settings": "Nothing during a rollout. Otherwise see the condition ConfigInSync.",
@@ -80,7 +78,6 @@ _LOCAL = {
     "key": "Provide what the message names. The zone's keys are in {directory}.",
     "no_retention": _HARDEN,
     "not_production": _HARDEN,
-    "renewable_tokens": _HARDEN,
     "server_endpoint": "A local zone cannot move. In {directory}/{server}/oned.conf, restore the"
     f" ports that the zone lists, and run {_RESTART}.",
     "settings": f"Give each server's oned.conf the same values, and run {_RESTART}.",

@@ -17,7 +17,7 @@ MEMBER = Caller(50, LAB, "member", "lab", frozenset({LAB}), umask=0o177)
 TOKEN = replace(MEMBER, uid=ALICE.uid, uname="alice", restricted=True)
 NAMES = [name for name in METHODS.names() if name.startswith("one.")]
 
-_VALID = {"username": "alice", "password": "secret", "login_id": "1700000000-0000000000000000"}
+_VALID = {"username": "alice", "password": "a-secret", "login_id": "1700000000-0000000000000000"}
 _OF_USERS = ("user_pool", "user_logouts", "user_quotas", "user_denials")
 
 

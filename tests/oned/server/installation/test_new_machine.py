@@ -60,7 +60,6 @@ def test_a_first_server_gets_the_profile_once(text):
     assert (config.api_scheme, config.api_tls.names) == ("https", ("a.example",))
     assert config.federation.server_id == "AUTO"
     assert config.retention.done_vm_days == profile.RETENTION["DONE_VM_DAYS"]
-    assert config.strict_token_expiry
     assert config.follower_hook.arguments == "follower eno1 192.0.2.10/25"
     assert {config.listen_address, config.peer.listen_address} == {"::"}
     again = settings.for_first_server(written, PATH, FLOATING, ["a.example"], needs_ipv6=True)

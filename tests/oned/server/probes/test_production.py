@@ -26,8 +26,8 @@ POD = {"ONED_POD_NAME": "zone-0"}
 
 @pytest.fixture
 def found(tmp_path, inventory):
-    async def judge(text, *peers, rule="STRICT_TOKEN_EXPIRY = YES", **variables):
-        config = parse_config(f"{text}\n{rule}", path=tmp_path / "oned.conf")
+    async def judge(text, *peers, **variables):
+        config = parse_config(text, path=tmp_path / "oned.conf")
         variables |= {"ONED_VAR": str(tmp_path), "ONED_SERVER_NAME": "a"}
         probe = Production(config, load_environment(config, variables), lambda: inventory)
         await probe.step()
@@ -55,12 +55,6 @@ def found(tmp_path, inventory):
 )
 async def test_what_the_settings_lack(found, text, variables, expected):
     assert " ".join(await found(text, **variables)) == expected
-
-
-@pytest.mark.parametrize("line", ["", "STRICT_TOKEN_EXPIRY = YES", "STRICT_TOKEN_EXPIRY = NO"])
-async def test_any_chosen_rule_for_tokens_is_enough(found, line):
-    findings = await found(f"{default_text()}{line}\n", rule="")
-    assert ("renewable_tokens" in findings) == (not line)
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """Console forms that create and delete API login tokens.
 
-Users need a token for the API if they have no password, or if their group requires a second factor.
+Users need a token for the API if they have no password, or have a second factor.
 """
 
 from collections.abc import Iterator
@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, Refused
 from oned.model.accounts.users import NEVER, User
-from oned.resources.accounts.credential_rules import session_end
 from oned.resources.accounts.logins import TIME_MAX
 from oned.template import types
 
@@ -52,7 +51,7 @@ class NewToken(Form):
 
     def notes(self) -> list[str]:
         """Return a note if the new token cannot outlast the login's own."""
-        if session_end(self.viewer.call()) == NEVER:
+        if self.viewer.caller.token_expires == NEVER:
             return []
         return ["It expires no later than the token with which you have logged in."]
 

@@ -4,8 +4,9 @@ The rules compare a user before and after a change, just before it is stored. Mo
 user of a *provider* (LDAP or OpenID Connect) from obtaining a credential that would still work
 after the provider has dropped them. Other accounts are local.
 
-With STRICT_TOKEN_EXPIRY, the same holds for a session from an expiring token, whatever its driver:
-it obtains no credential of its user that would still work after the token has expired.
+The same holds for a session from an expiring token, whatever its driver: it obtains no credential
+of its user that would still work after the token has expired. A service such as FireEdge has no
+such limit: its own tokens expire, but its key makes new ones.
 """
 
 from dataclasses import replace
@@ -22,20 +23,12 @@ _ENDS_WITH_SESSION = (
 )
 
 
-def session_end(call: Call) -> int:
-    """Return the time beyond which the caller's session may create no credential, or ``NEVER``.
-
-    A service such as FireEdge has no such limit, although its own tokens expire.
-    """
-    return call.caller.token_expires if call.config.strict_token_expiry else NEVER
-
-
 def require_lasting_session(call: Call, uid: int, what: str) -> None:
     """Refuse to let an expiring token change ``what``, a credential of user ``uid``, if its own.
 
     Handlers call this before they compare anything, or the answer would confirm a guessed password.
     """
-    if uid == call.caller.uid and session_end(call) != NEVER:
+    if uid == call.caller.uid and call.caller.token_expires != NEVER:
         raise unauthorized(
             uid, f"An expiring token cannot change its user's {what}. Log in without a token"
         )
@@ -55,7 +48,7 @@ def _enforce(draft: Draft, user: User) -> None:
     if not issued:
         return
     provider_end = _provider_end(call, actor, user) if actor.has_provider else NEVER
-    limits = ((provider_end, _SHORTENED), (session_end(call), _ENDS_WITH_SESSION))
+    limits = ((provider_end, _SHORTENED), (call.caller.token_expires, _ENDS_WITH_SESSION))
     if limit := min(((end, text) for end, text in limits if end != NEVER), default=None):
         _shorten(call, user, issued, *limit)
 

@@ -119,8 +119,6 @@ class Production(Probe[Nightly]):
         if not (is_in_spec or profile.has_retention(config)):
             text = "Old records have no retention, so they are kept forever"
             yield problems.NO_RETENTION.found(text, remedy=self._step)
-        if not profile.has_token_rule(config):
-            yield problems.RENEWABLE_TOKENS.found("Tokens can renew themselves", remedy=self._step)
 
     def _judge_backups(self, servers: list[Nightly]) -> Iterator[Finding]:
         """Yield a finding if the zone has no scheduled backups, or only on its servers."""
