@@ -118,6 +118,7 @@ VALUES: dict[str, Sequence[object]] = {
     "object_id": (-1, -1, 0, 1, 2),
     "repairs": ("[]",),
     "deadline": ("", "2030-01-31T02:00:00Z"),
+    **dict.fromkeys(("zone.setcertificate chain", "zone.setcertificate key"), ("",)),
     "despite": ("",),
     "old_key": ("",),
     "host.introduce names": ("{name}",),

@@ -23,6 +23,7 @@ lazy import base64
 lazy import hashlib
 lazy import json
 
+from oned.base import own_names
 from oned.base.errors import OnedError
 from oned.cli import authorities
 from oned.cli.credentials import POD_AUTHORITIES, pod_endpoint
@@ -354,12 +355,31 @@ class Client:
         """Open the socket of ``connection``, and start TLS on it if ``context`` is given.
 
         The certificate is checked against the endpoint's host name, even if the address did not
-        come from DNS.
+        come from DNS. Either the server's own certificate or the public one may pass the check.
         """
-        connection.sock = self._open((connection.host, connection.port), self.timeout_seconds)
-        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if context:
-            connection.sock = context.wrap_socket(connection.sock, server_hostname=connection.host)
+        place = connection.host, connection.port
+        refusals = []
+        for name in self.server_names(connection.host):
+            connection.sock = self._open(place, self.timeout_seconds)
+            connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            try:
+                if context:
+                    connection.sock = context.wrap_socket(connection.sock, server_hostname=name)
+            except ssl.SSLCertVerificationError as error:
+                refusals.append(error)
+            else:
+                return
+        # What is wrong with a certificate of a trusted CA says the most.
+        raise min(refusals, key=lambda error: error.verify_code in _UNKNOWN_CA_CODES)
+
+    def server_names(self, host: str) -> list[str]:
+        """Return the spellings of ``host`` to send as SNI, the likelier one first.
+
+        A client with CAs of its own first asks for the server's own certificate, and one with the
+        system's for the public certificate. An IP address has one spelling.
+        """
+        names = [host] if ":" in host else list(dict.fromkeys((host, own_names.marked(host))))
+        return names[::-1] if self.context else names
 
     def _open(self, place: tuple[str, int], *options: Any) -> socket.socket:
         """Open a TCP connection to ``place``, a host and port, with ``socket.create_connection``.

@@ -130,6 +130,7 @@ _METHODS = {
     "zone.acceptclock": "Accept the leader's clock",
     "zone.adoptkey": "Change the zone's key",
     "zone.bodies": "Read stored objects",
+    "zone.delcertificate": "Remove the public certificate",
     "zone.reclaim": "Reclaim a VM",
     "zone.giveup": "Stop waiting for a host",
     "zone.handover": "Hand over to a standby",
@@ -140,6 +141,7 @@ _METHODS = {
     "zone.resetserver": "Reset server",
     "zone.restartserver": "Restart server",
     "zone.setbody": "Edit a stored object",
+    "zone.setcertificate": "Set the public certificate",
     "zone.transferleader": "Transfer leadership",
 }
 

@@ -54,6 +54,13 @@ def of_certificates(certificates: Mapping[str, Section], now: float) -> Iterator
             yield problems.AUTHORITY.found(text, severity=severity)
 
 
+def of_public_certificate(validity: Section, now: float) -> Iterator[Finding]:
+    """Yield a finding if the public certificate expires soon or has expired."""
+    if severity := _urgency(validity, now, CERTIFICATE_DAYS):
+        text = f"The public certificate {_ending(validity, now)}"
+        yield problems.PUBLIC_CERTIFICATE.found(text, severity=severity)
+
+
 def _urgency(validity: Section, now: float, days: int) -> Severity | None:
     """Return how severe a certificate's coming expiry is, or None if it is still far away.
 

@@ -402,6 +402,25 @@ AUTHORITY = Problem(
     f"Rotate the CA, since no certificate outlasts it: see {cite('renew-certificates')}.",
 )
 
+PUBLIC_CERTIFICATE = Problem(
+    "public_certificate",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "The public certificate has less than 30 days and a quarter of its lifetime left."
+    " Critical below 7 days and a twelfth",
+    f"Renew it, and set it with 'onezone certificate': see {cite('own-certificate')}.",
+)
+
+PUBLIC_CERTIFICATE_UNUSABLE = Problem(
+    "public_certificate_unusable",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "For 30 s, it cannot decrypt or load the public certificate",
+    "Give it the zone's one_key. If that was lost, set the certificate again with"
+    " 'onezone certificate'.",
+    after_seconds=30,
+)
+
 ZONE_DISABLED = Problem(
     "zone_disabled",
     Severity.DEGRADED,

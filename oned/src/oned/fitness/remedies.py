@@ -26,6 +26,9 @@ _KUBERNETES = {
     "backup": f"Run 'kubectl describe onezone {_ZONE}', and repair what the condition BackupReady"
     f" names. Then run 'kubectl onezone backup {_ZONE}'.",
     "certificate": f"See the condition CertificatesReady, and {cite('renew-certificates')}.",
+    "public_certificate": "Renew the Secret of spec.tls.publicSecretRef, and see the condition"
+    " CertificatesReady.",
+    "public_certificate_unusable": "See the conditions CertificatesReady and Degraded.",
     "cpu": "Raise spec.resources, or relieve this server's node.",
     "database": f"Raise spec.storage.size if the volume is full. If it is broken, run {_REPLACE}.",
     "descriptors": "Delete this server's pod, or raise the limit of its node's container runtime.",

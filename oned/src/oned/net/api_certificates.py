@@ -3,10 +3,11 @@
 Clients get the certificate of API_TLS. A server that asks for ``MEMBER_NAME`` gets the *peer
 certificate*, which the zone's CA has issued, and which names the member. So calls between servers
 do not depend on what an administrator has put into API_TLS. While a member has no API certificate,
-clients get its peer certificate too.
+clients get its peer certificate too. The zone's public certificate outranks both for its names.
 """
 
 import ssl
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +28,7 @@ class ApiCertificates:
     Attributes:
         own: the certificate of API_TLS, which may not be there yet.
         server: the context for accepting connections.
+        public: returns the public certificate's context for a server name, if it is to be used.
 
     Raises:
         PeerError: see ``load_own``.
@@ -35,6 +37,7 @@ class ApiCertificates:
     def __init__(self, config: Config, peer: tls.Certificates | None = None) -> None:
         self.own = load_own(config)
         self.peer = peer
+        self.public: Callable[[str], ssl.SSLContext | None] = lambda _name: None
         self.server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.server.minimum_version = ssl.TLSVersion.TLSv1_2
         # Clients that connect for each call, such as pyone, resume no session, but pay for tickets.
@@ -65,7 +68,8 @@ class ApiCertificates:
         self, connection: ssl.SSLObject | ssl.SSLSocket, name: str | None, _context: object
     ) -> None:
         """Give a connection its certificate. All other TLS settings stay those of ``server``."""
-        connection.context = self.choose(name).server.current
+        public = self.public(name) if name and name != MEMBER_NAME else None
+        connection.context = public or self.choose(name).server.current
 
 
 def load_own(config: Config) -> tls.Certificates:

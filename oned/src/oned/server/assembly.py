@@ -62,6 +62,7 @@ from oned.server.probes.conditions import Conditions
 from oned.server.probes.identity_providers import Ldap, OpenId
 from oned.server.probes.names import Names
 from oned.server.probes.objects import Objects
+from oned.server.public_certificate import Presenter
 from oned.server.reverts.check import RevertCheck
 from oned.storage.sample_file import SampleFile
 from oned.storage.sealed.keys import Keyring
@@ -240,6 +241,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
             **node.report(),
             **reverts.report(),
             "certificates": {each.which: each.report() for each in certificates if each.is_loaded},
+            "public_certificate": public_certificate.report(),
             "floating_addresses": floating.report(),
             "archive": archiver.report(),
             "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
@@ -265,6 +267,9 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         keys=stored_settings.key_files(config, environment),
     )
     credential_key.connect(store, api.changes.services, installed)
+    public_certificate = Presenter(node, api.changes.services.vault, node.sources.shown_time)
+    api_certificates.public = public_certificate.context_for
+    node.fitness.add(public_certificate)
     admin_reset.serve(api, environment)
     api.add_route(original_probe.PATH, partial(original_probe.answer, node, archive=config.archive))
     api.open_when_closed.add(original_probe.PATH)  # or a copy would take this zone for gone

@@ -10,6 +10,7 @@ from functools import partial
 from urllib.parse import unquote, urljoin
 
 import aiohttp
+from yarl import URL
 
 from oned.agent.trust import system_context
 from oned.base import background
@@ -27,16 +28,10 @@ type Socket = aiohttp.ClientWebSocketResponse
 @asynccontextmanager
 async def connect(client: Client, path: str) -> AsyncIterator[Socket]:
     """Open the tunnel at ``/tunnel/vm/<path>``, or raise ``ClientError``."""
-    token = base64.b64encode(client.session.encode()).decode()
     async with aiohttp.ClientSession() as http:
         try:
             async with asyncio.timeout(client.timeout_seconds):
-                socket = await http.ws_connect(
-                    urljoin(client.endpoint.strip(), f"/tunnel/vm/{path}"),
-                    headers={"Authorization": f"Basic {token}"},
-                    ssl=client.context or system_context(),
-                    heartbeat=_SILENCE_SECONDS,
-                )
+                socket = await _open(http, client, f"/tunnel/vm/{path}")
         except aiohttp.WSServerHandshakeError as error:
             reason = unquote(error.headers.get(TUNNEL_ERROR_HEADER, "")) if error.headers else ""
             raise ClientError(
@@ -50,6 +45,24 @@ async def connect(client: Client, path: str) -> AsyncIterator[Socket]:
             ) from None
         async with socket:
             yield socket
+
+
+async def _open(http: aiohttp.ClientSession, client: Client, path: str) -> Socket:
+    """Open a WebSocket. Either the server's own certificate or the public one may verify it."""
+    token = base64.b64encode(client.session.encode()).decode()
+    url = URL(urljoin(client.endpoint.strip(), path))
+    ask = partial(
+        http.ws_connect,
+        url,
+        headers={"Authorization": f"Basic {token}"},
+        ssl=client.context or system_context(),
+        heartbeat=_SILENCE_SECONDS,
+    )
+    *others, last = client.server_names(url.raw_host or "")
+    for name in others:
+        with suppress(aiohttp.ClientConnectorCertificateError):
+            return await ask(server_hostname=name)
+    return await ask(server_hostname=last)
 
 
 async def _relay(

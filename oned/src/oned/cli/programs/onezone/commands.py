@@ -18,6 +18,7 @@ from oned.cli.command import argument
 from oned.cli.programs.onezone import PROGRAM, SILENT
 from oned.cli.programs.onezone.activation import activate
 from oned.cli.programs.onezone.audit import audit
+from oned.cli.programs.onezone.certificate import certificate
 from oned.cli.programs.onezone.check import check
 from oned.cli.programs.onezone.clock import clock_accept
 from oned.cli.programs.onezone.connecting import connect
@@ -407,6 +408,7 @@ def migrations(session: Session, zoneid: str) -> None:
 
 onezone.add_command(activate)
 onezone.add_command(adopt_key)
+onezone.add_command(certificate)
 onezone.add_command(check)
 onezone.add_command(connect)
 onezone.add_command(federation)

@@ -19,6 +19,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from oned.agent.trust import client_context
+from oned.base import own_names
 from oned.base.constants import AUTHORITIES_PATH, RPC_PORT
 from oned.cli import authorities
 from oned.cli.client import Client, ClientError, UntrustedError
@@ -248,15 +249,16 @@ def _advice(endpoint: str, context: ssl.SSLContext, cause: BaseException | None)
 def _names(endpoint: str, context: ssl.SSLContext) -> list[str]:
     """Return the hosts that the endpoint's certificate names, if ``context`` trusts its CA."""
     url = urlsplit(endpoint)
+    name = own_names.marked(url.hostname or "")
     context.check_hostname = False
     try:
         with (
             socket.create_connection((url.hostname, url.port or 443), TIMEOUT_SECONDS) as plain,
-            context.wrap_socket(plain, server_hostname=url.hostname) as secure,
+            context.wrap_socket(plain, server_hostname=name) as secure,
         ):
             names = (secure.getpeercert() or {}).get("subjectAltName", ())
     except OSError:
         return []
     finally:
         context.check_hostname = True
-    return [str(name[1]).strip() for name in names if name[0] in ("DNS", "IP Address")]
+    return [str(each[1]).strip() for each in names if each[0] in ("DNS", "IP Address")]
