@@ -3,7 +3,7 @@
 import re
 
 from oned.base.advice import KUBERNETES, LOCAL, PACKAGE, Installation
-from oned.fitness import impairments, production, remedies
+from oned.fitness import impairments, remedies
 from oned.fitness.problems import ALL, Problem, Subject
 from oned.manual import pages
 
@@ -45,18 +45,6 @@ _SECTIONS = {
     " no names. The console adds names and causes.\nTenants see only these problems, and only for"
     " the objects that they may see.",
 }
-_LACKS = """
-## What a zone may lack
-
-The one notice `not_production` lists these, and names the step that adds them all. That step starts
-to purge old records, and its protection of credentials cannot be undone. A standby gets protected
-credentials from its primary. With
-`plain_http`, it also replaces the impairment `cleartext`, and concerns a failover while a server
-has that. Each keeps its series in `oned_problem`, and is in `lacks` of `/status`.
-
-| name | when it is listed | to add only this |
-|---|---|---|
-"""
 _COLUMNS = "| name | severity | failover | when it is listed | remedy |\n|---|---|---|---|---|\n"
 _EXAMPLES = {
     "Package": Installation(PACKAGE),
@@ -67,21 +55,13 @@ _CITATION = re.compile(r"'onezone manual ([\w/.-]+)(#[\w-]+)?'")
 
 
 def build_problems() -> str:
-    """Return the page, with a table for each subject, and one for what a zone may lack."""
-    declared = [
-        problem
-        for problem in ALL.values()
-        if problem.name not in impairments.ALL and problem not in production.LACKS
-    ]
+    """Return the page, with a table for each subject."""
+    declared = [problem for problem in ALL.values() if problem.name not in impairments.ALL]
     page = _HEAD
     for subject, heading in _SECTIONS.items():
         rows = [_row(problem) for problem in declared if problem.subject is subject]
         page += f"\n{heading}\n\n{_COLUMNS}{''.join(rows)}"
-    lacks = (
-        f"| `{lack.name}` | {lack.when}. | {remedy_cell(lack.name)} |\n"
-        for lack in production.LACKS
-    )
-    return page + _LACKS + "".join(lacks)
+    return page
 
 
 def remedy_cell(name: str) -> str:

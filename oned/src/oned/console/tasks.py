@@ -134,7 +134,6 @@ _METHODS = {
     "zone.reclaim": "Reclaim a VM",
     "zone.giveup": "Stop waiting for a host",
     "zone.handover": "Hand over to a standby",
-    "zone.protectcredentials": "Protect credentials",
     "zone.holdlevel": "Hold or release the level",
     "zone.releaseleader": "Release the leader",
     "zone.reportbackup": "Report the state of backups",

@@ -22,6 +22,5 @@ Begin with ``impairments``, ``probe`` and ``choice``.
   with its peers'
 - ``conditions`` finds problems in a server's ``/status``
 - ``reports`` defines the messages between servers, and ``overview`` the summary for users
-- ``problem_list`` builds the list of standing problems from overviews, and ``production`` merges
-  what a zone lacks into one notice
+- ``problem_list`` builds the list of standing problems from overviews
 """

@@ -7,7 +7,7 @@ list.
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from oned.fitness import problems, production, remedies
+from oned.fitness import problems, remedies
 from oned.fitness.choice import EVERYTHING
 from oned.fitness.impairments import DATABASE, PEERS, listed
 from oned.fitness.overview import Overview, Server, State
@@ -27,11 +27,6 @@ def standing(*views: Overview) -> list[Concern]:
     One server's view is enough. Further views add the problems of servers that the first cannot
     reach.
     """
-    return production.fold(gather(*views))
-
-
-def gather(*views: Overview) -> list[Concern]:
-    """Return what ``standing`` does, but with each protection that the zone lacks on its own."""
     zone = combine(views)
     leader = leader_of(zone)
     concerns: list[Concern] = []

@@ -358,27 +358,40 @@ RESTORE_DIFFERS = Problem(
     "Run 'onezone reclaim'. It shows the differences, and asks before it takes them in.",
 )
 
-NOT_PRODUCTION = Problem(
-    "not_production",
+PROTECTION = Problem(
+    "protection",
     Severity.NOTICE,
     Subject.ZONE,
-    "The zone lacks a protection of the production profile",
-    "Run 'oned harden' as root on each server, the CA's server first.",
+    "The credentials of an upgraded, restored or imported zone are not protected yet, so a copy of"
+    " the database is enough to log in",
+    f"Remove the cause, and the leader goes on by itself: see {cite('protected-credentials')}.",
+    after_seconds=5,
 )
 
 RECOVERY_KEY = Problem(
     "recovery_key",
     Severity.NOTICE,
     Subject.ZONE,
-    "A server still has the recovery key, as recovery.key beside its oned.conf",
-    "Store a copy away from the servers and their backups, and delete the file.",
+    "A server has no sealing key, so only one_key opens its backups, and they lack the CA. A local"
+    " zone needs none. Or a server still has the recovery key that release 0.7 left there",
+    "Keep a copy of /var/lib/one/.one/one_key away from the servers. Better, run 'onedb seal"
+    " --new-key FILE' on the CA's server, then 'oned pki renew' on the others.",
+)
+
+NO_BACKUPS = Problem(
+    "no_backups",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "No server has taken a nightly backup, and no schedule has been reported. A standby, a local"
+    " zone and a zone on loopback need none",
+    f"Schedule backups: see {cite('back-up-a-zone')}.",
 )
 
 BACKUPS_LOCAL = Problem(
     "backups_local",
     Severity.NOTICE,
     Subject.ZONE,
-    "The nightly backups are only on the servers' own disks, and `not_production` is not listed",
+    "The nightly backups are only on the servers' own disks",
     "Set ONE_BACKUPS in /etc/one/oned.env to a directory on a network file system. Or copy the"
     " backups with a daily job that ends with 'touch /var/lib/one/nightly-backup.copied'.",
 )
@@ -517,49 +530,6 @@ ENDPOINT = Problem(
     "The zone's ENDPOINT names HTTP, but its servers serve only HTTPS",
     "Change it with 'onezone update'.",
     failover=True,
-)
-
-# --- what a zone may lack; ``production`` lists these as one notice ----------------------------
-
-PLAIN_HTTP = Problem(
-    "plain_http",
-    Severity.NOTICE,
-    Subject.ZONE,
-    "A server accepts plain HTTP beyond loopback, even if only through API_TLS/ALLOW_HTTP",
-    f"Enable HTTPS: see {cite('tls')}.",
-)
-
-UNSEALED = Problem(
-    "unsealed",
-    Severity.NOTICE,
-    Subject.ZONE,
-    "A server has no sealing key, so its backups alone cannot bring the zone back",
-    "Run 'onedb seal --new-key FILE' on the CA's server, then 'oned pki renew' on the others.",
-)
-
-PLAIN_CREDENTIALS = Problem(
-    "plain_credentials",
-    Severity.NOTICE,
-    Subject.ZONE,
-    "Credentials are not protected at rest, so a copy of the database is enough to log in",
-    f"Read {cite('protect-credentials')}, then run 'onezone protect-credentials'.",
-)
-
-NO_BACKUPS = Problem(
-    "no_backups",
-    Severity.NOTICE,
-    Subject.ZONE,
-    "No server has taken a nightly backup, and no schedule has been reported. A standby, a local"
-    " zone and a zone on loopback need none",
-    f"Schedule backups: see {cite('back-up-a-zone')}.",
-)
-
-NO_RETENTION = Problem(
-    "no_retention",
-    Severity.NOTICE,
-    Subject.ZONE,
-    "A server's oned.conf has no RETENTION, or on bare metal the shipped one with three zeros",
-    "Set RETENTION. To keep everything, write 'RETENTION = [ DONE_VM_DAYS = 0 ]'.",
 )
 
 # --- objects ----------------------------------------------------------------------------------

@@ -14,7 +14,6 @@ _POLICIES = "Check the NetworkPolicies and the network between the servers' pods
 _ROUTE = "Check that this server's pod reaches the API server, and may write EndpointSlices."
 _UP = "'oned zone up --dir {directory}'"
 _RESTART = "'oned zone down --dir {directory} && oned zone up --dir {directory}'"
-_HARDEN = "Run 'oned zone harden --dir {directory}'."
 
 _KUBERNETES = {
     "address": _ROUTE,
@@ -42,12 +41,9 @@ _KUBERNETES = {
     "no_backups": f"Set spec.backup.schedule: see {cite('back-up-a-zone')}.",
     "no_hosts": "Check the route from this server's node to the hosts, and"
     f" 'kubectl onezone ssh-key {_ZONE}'.",
-    "no_retention": "Set spec.retention. To keep everything, set spec.retention.doneVmDays to 0.",
-    "not_production": "Set 'spec.profile: Production' in the OneZone. A field that you have set"
-    " wins.",
     "peer_names": "Repair the cluster's DNS. Meanwhile, the last known addresses are used.",
     "peers": _POLICIES,
-    "plain_credentials": f"Read {cite('protect-credentials')}, then set spec.protectCredentials.",
+    "recovery_key": f"Run 'kubectl onezone seal {_ZONE}'.",
     "server_endpoint": "A pod's name is its address, so this volume may belong to another pod or"
     f" zone. Run 'kubectl onezone status {_ZONE}'.",
     "settings": "Nothing during a rollout. Otherwise see the condition ConfigInSync.",
@@ -57,7 +53,6 @@ _KUBERNETES = {
     "transfers_off": "To turn them on, remove spec.raft.autoTransfer.",
     "unreachable": "Check its pod and its node, or lift its fence. If it is lost, see"
     f" {cite('replace-a-server')}.",
-    "unsealed": f"Run 'kubectl onezone seal {_ZONE}'.",
 }
 
 _PACKAGE = {
@@ -79,8 +74,6 @@ _LOCAL = {
     "descriptors": f"Raise the limit with 'ulimit -n', and in that shell run {_RESTART}.",
     "hook_script": "Copy the script into {directory}/{server}/var/remotes/hooks.",
     "key": "Provide what the message names. The zone's keys are in {directory}.",
-    "no_retention": _HARDEN,
-    "not_production": _HARDEN,
     "server_endpoint": "A local zone cannot move. In {directory}/{server}/oned.conf, restore the"
     f" ports that the zone lists, and run {_RESTART}.",
     "settings": f"Give each server's oned.conf the same values, and run {_RESTART}.",
@@ -88,7 +81,6 @@ _LOCAL = {
     "transfers_off": "To turn them on, remove RAFT/AUTO_TRANSFER from each server's oned.conf, and"
     f" run {_RESTART}.",
     "unreachable": f"Start it with {_UP}. If it runs, read {{directory}}/{{server}}/oned.log.",
-    "unsealed": _HARDEN,
 }
 
 ALL = {

@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from oned.base.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, StorageError
-from oned.fitness import problem_list, production
+from oned.fitness import problem_list
 from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, Reader, encode
 from oned.node.admission import Admission
@@ -563,11 +563,9 @@ class Node:
     def report(self) -> dict[str, Any]:
         """Return ``/status``: see docs/reference/admin-api.md."""
         overview = self.overview()
-        concerns = problem_list.gather(overview)
         return self._report.of_all() | {
             "fitness": msgspec.to_builtins(overview),
-            "problems": msgspec.to_builtins(production.fold(concerns)),
-            "lacks": msgspec.to_builtins(production.lacks(concerns)),
+            "problems": msgspec.to_builtins(problem_list.standing(overview)),
             "time": int(self.sources.wall()),
         }
 

@@ -257,7 +257,7 @@ class Metrics:
         self._observe_members(status, leads=leads)
         if "fitness" in status:
             self._observe_fitness(status["fitness"])
-        self._observe_problems([*status.get("problems", ()), *status.get("lacks", ())])
+        self._observe_problems(status.get("problems", ()))
         self._floating.clear()
         for address, problem in status["floating_addresses"].items():
             if problem is not None:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from oned.cli.declare.program import Column
-from oned.cli.server import local_profile
+from oned.cli.server import local_sealing
 from oned.cli.server.local_server import stop
 from oned.cli.server.local_zone import (
     GRACE_SECONDS,
@@ -22,7 +22,6 @@ from oned.cli.server.local_zone import (
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.tables import Table
-from oned.config import profile
 
 DEFAULT_SERVERS = 3
 
@@ -52,36 +51,9 @@ def up(
                 "with onezone server-del"
             )
         zone.prepare(count, base_port=base_port, election_timeout_ms=election_timeout_ms, tls=tls)
-        local_profile.inherit(zone)
+        local_sealing.inherit(zone)
         start_all(zone)
         _report(zone)
-
-
-def harden(directory: Path) -> None:
-    """Give the zone in ``directory`` a retention, sealed backups and protected credentials.
-
-    Stopped servers are started, and the others are restarted, one at a time.
-
-    Raises:
-        OnedError: there is no zone, a server did not come up, or the zone refuses.
-    """
-    with _locked(directory):
-        zone = _existing(directory)
-        local_profile.write_files(zone)
-        running = [
-            it.name for it in zone.entries.values() if zone.servers[it.name].is_running(it.pid)
-        ]
-        start_all(zone)
-        for name in running:
-            stop([(zone.servers[name], zone.entries[name].pid)], grace_seconds=GRACE_SECONDS)
-            zone.start(name)
-            zone.save()
-            zone.wait_until_voter(name)
-        local_profile.protect_credentials(zone)
-        local_profile.wait_until_protected(zone)
-        echo("The zone has a retention, sealed backups and protected credentials.")
-        if (key := zone.directory / profile.RECOVERY_KEY).exists():
-            echo(f"The recovery key, which opens its backups, is in {key}.")
 
 
 @contextlib.contextmanager

@@ -10,7 +10,7 @@ from urllib.parse import urljoin
 
 from oned.cli.client import Client, ClientError
 from oned.cli.polling import attempts
-from oned.cli.server import local_commands, local_profile
+from oned.cli.server import local_commands, local_sealing
 from oned.cli.server.local_cloud import HOSTS, NAME, DemoCloud
 from oned.cli.server.local_examples import USERS, DemoExamples
 from oned.cli.server.local_zone import POLL_SECONDS, WAIT_SECONDS, ZONE_ID, LocalZone, zone_id
@@ -19,8 +19,6 @@ from oned.cli.toolkit import outages
 from oned.cli.toolkit.resource import CommandError
 
 _HAS_EXAMPLES = "has-examples"
-_IS_NEW = "is-new"
-"""Marks a zone until it has the production profile, so that an interrupted start is finished."""
 
 
 def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
@@ -28,22 +26,19 @@ def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
 
     With ``zones`` above 1, further zones are started and join its federation. ``examples`` adds
     more users, networks and VMs. They are added only once, so that a later run does not undo what a
-    user has tried. Only a new demo gets the production profile, because that cannot be undone.
+    user has tried.
 
     Raises:
         OnedError: a server or a VM did not start.
     """
     with local_commands.opened(directory) as zone:
-        count = _start(zone, may_harden=True)
-        if (zone.directory / _IS_NEW).exists():
-            local_profile.protect_credentials(zone)
+        count = _start(zone)
         echo("Setting up simulated hosts, a network, an image, a template and VMs")
         mark = zone.directory / _HAS_EXAMPLES
         is_due = examples and not mark.exists()
         running = _populate(zone, DemoExamples if is_due else DemoCloud)
         if is_due:
             mark.touch()
-        _finish(zone)
         wanted = {directory / f"zone-{number}" for number in range(2, zones + 1)}
         slaves = sorted({*wanted, *local_commands.further_zones(directory)})
         for slave in slaves:
@@ -56,29 +51,18 @@ def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
             echo("\n    ".join([f"{purpose}:", *commands]))
 
 
-def _start(zone: LocalZone, *, may_harden: bool) -> int:
+def _start(zone: LocalZone) -> int:
     """Create servers until the zone has at least three, start all, and return their number.
 
-    With ``may_harden``, a new zone is marked as such, and gets a retention and a sealing key.
+    A new zone gets a recovery key.
     """
-    mark = zone.directory / _IS_NEW
-    if may_harden and not zone.founded:
-        mark.touch()
     count = max(len(zone.servers), local_commands.DEFAULT_SERVERS)
     zone.prepare(count, base_port=None, election_timeout_ms=None)
-    if mark.exists():
-        local_profile.write_files(zone)
-    else:
-        local_profile.inherit(zone)
+    if not zone.founded:
+        local_sealing.create_key(zone)
+    local_sealing.inherit(zone)
     local_commands.start_all(zone)
     return count
-
-
-def _finish(zone: LocalZone) -> None:
-    """Wait until a new zone has converted its credentials, and remove its mark."""
-    if (mark := zone.directory / _IS_NEW).exists():
-        local_profile.wait_until_protected(zone)
-        mark.unlink()
 
 
 def _add_slave(master: LocalZone, directory: Path) -> None:
@@ -90,13 +74,11 @@ def _add_slave(master: LocalZone, directory: Path) -> None:
     with local_commands.opened(directory) as zone:
         if not zone.auth_file.exists():
             shutil.copy(master.auth_file, zone.auth_file)
-        # The zone is like its master, from which it gets protected credentials when it joins.
-        _start(zone, may_harden=master.wait_for_leader()[1].get("credentials") == "protected")
+        _start(zone)
         if zone_id(zone.wait_for_leader()[1]) == ZONE_ID:
             echo(f"{directory.name} joins the federation")
             outages.through_outages(lambda: _join(master, zone))
         _populate(zone)
-        _finish(zone)
 
 
 def _join(master: LocalZone, zone: LocalZone) -> None:

@@ -3,7 +3,7 @@
     D/zone.json    the zone: uuid and servers (name, id, endpoint, admin endpoint, process id)
     D/one_auth     oneadmin's credentials
     D/one_key      key of the attributes that are stored encrypted
-    D/recovery.key opens sealed backups, see ``local_profile``
+    D/recovery.key opens sealed backups, see ``local_sealing``
     D/ssh/         SSH key and known hosts of all servers, unless ONED_SSH_DIR is set
     D/authority/   certificate and key of the zone's CA
     D/trusted/     ca.crt, for clients of a zone that speaks https

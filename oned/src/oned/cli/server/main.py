@@ -606,17 +606,6 @@ def zone_up(
     )
 
 
-@zone.command("harden")
-@_directory_option
-def zone_harden(directory: Path) -> None:
-    """Turn on sealed backups, protected credentials and the purging of old records.
-
-    Its servers restart, one at a time. The recovery key is left in the directory, as recovery.key.
-    Old records are then purged, and the protection of credentials cannot be undone.
-    """
-    local_commands.harden(directory)
-
-
 @zone.command("down")
 @_directory_option
 def zone_down(directory: Path) -> None:

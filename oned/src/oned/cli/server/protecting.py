@@ -12,7 +12,6 @@ from oned.cli.client import Client
 from oned.cli.polling import attempts
 from oned.cli.server import units
 from oned.cli.terminal import echo
-from oned.cli.toolkit import outages
 from oned.cli.toolkit.own_zone import local_client, local_status
 from oned.config import Config, profile
 from oned.model.accounts.protection import State
@@ -51,11 +50,7 @@ def client(machine: Layout) -> Client:
 
 
 def protect_credentials(machine: Layout) -> None:
-    """Have the running zone protect its credentials, and wait until they are converted."""
-    status = wait_until(machine.config, "serve", lambda status: status.get("serving"))
-    if status["credentials"] == State.PLAIN:
-        call = client(machine).call
-        outages.through_outages(lambda: call("one.zone.protectcredentials", status["zone_id"]))
+    """Wait until the running zone has protected its credentials."""
     wait_until(
         machine.config,
         "convert the credentials ('onezone migrations' shows the progress)",

@@ -1,7 +1,7 @@
 """Says whether the zone protects its credentials at rest.
 
 In a protected zone, passwords have a slow, salted hash, and other credentials are encrypted with
-``one_key``. ``onezone protect-credentials`` turns this on, and nothing turns it off.
+``one_key``. A new zone is protected, the leader of any other turns it on, and it stays on.
 """
 
 from enum import StrEnum

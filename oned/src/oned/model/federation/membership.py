@@ -33,7 +33,10 @@ A master raises a lower stored level to it at once. Zones that do not support it
 epoch, and keep their copy until they are upgraded.
 """
 
-ZONE_LEVELS: dict[int, Level] = {}
+SAFE_DEFAULTS = 4
+"""A zone that supports it seals its backups, so that others may protect their credentials."""
+
+ZONE_LEVELS: dict[int, Level] = {SAFE_DEFAULTS: Level.SAFE_DEFAULTS}
 """For each federation level above the floor, the zone level at which a zone supports it."""
 
 FEDERATION_LEVEL = max(ZONE_LEVELS, default=FLOOR)

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from oned.base.errors import JoinError
-from oned.config import AUTO, Config, parse_config, profile
+from oned.config import AUTO, Config, parse_config
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.net import pki
 from oned.net.pki.files import API_CERTIFICATE, API_KEY
@@ -18,7 +18,7 @@ _ANY_IPV4 = "0.0.0.0"  # noqa: S104
 def for_first_server(
     text: str, path: Path, floating: Floating, names: Sequence[str], *, needs_ipv6: bool
 ) -> str:
-    """Return oned.conf for a new zone with the production profile.
+    """Return oned.conf for a new zone.
 
     Args:
         text: the machine's present oned.conf.
@@ -42,7 +42,6 @@ def for_first_server(
     if needs_ipv6:
         text = with_ipv6(text, config)
     text = with_https(text, config, allows_http=False)
-    text = profile.with_settings(text, config)
     return _with_items(text, "API_TLS", {"NAMES": " ".join(names)}) if names else text
 
 

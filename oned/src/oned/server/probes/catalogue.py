@@ -10,22 +10,22 @@ from oned.leader_hooks.runner import HookRunner
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
 from oned.node import Node
-from oned.server.probes import machine, production
+from oned.server.probes import machine
 from oned.server.probes.address import Address
 from oned.server.probes.api_call import ApiCaller
 from oned.server.probes.api_port import ApiPort
 from oned.server.probes.backups import Backups
 from oned.server.probes.cleartext import Cleartext
-from oned.server.probes.credentials import Credentials
+from oned.server.probes.credentials import Protector
 from oned.server.probes.damage import Damage
 from oned.server.probes.descriptors import Descriptors
 from oned.server.probes.keys import Keys
 from oned.server.probes.mysql import MySQLCopy
 from oned.server.probes.network import Network, roles_of
 from oned.server.probes.restore import Restore
+from oned.server.probes.safekeeping import Safekeeping
 from oned.server.probes.scheme import Scheme
 from oned.server.probes.scripts import Scripts
-from oned.server.probes.sealing import Sealing
 from oned.server.probes.settings import Settings
 from oned.server.probes.vm_records import VmRecords
 
@@ -58,7 +58,6 @@ def build(
         """Return the zone's tables, or None while this server has none that it can read."""
         return node.reader if node.core.initialised and node.has_current_tables() else None
 
-    step = production.step(config, environment)
     scripts = environment.var / "remotes" / "hooks"
     cleartext = Cleartext(node.sources.now)
     api.on_cleartext = cleartext.note
@@ -96,8 +95,7 @@ def build(
         Backups(environment.server_name, environment.var, current),
         VmRecords(api.changes.services.observed),
         Restore(current, lambda: node.table_version(attributes.ROWS.name), node.fitness.assess_now),
-        Sealing(config.path, step),
-        Credentials(tables, step),
-        production.Production(config, environment, tables),
+        Protector(api.changes, lambda: tables() if node.leads() else None),
+        Safekeeping(config, environment, tables),
         MySQLCopy(node.store.mirror),
     ]

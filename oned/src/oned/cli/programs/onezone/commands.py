@@ -22,7 +22,6 @@ from oned.cli.programs.onezone.certificate import certificate
 from oned.cli.programs.onezone.check import check
 from oned.cli.programs.onezone.clock import clock_accept
 from oned.cli.programs.onezone.connecting import connect
-from oned.cli.programs.onezone.credentials import protect_credentials
 from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.keys import adopt_key
 from oned.cli.programs.onezone.manual import manual
@@ -418,7 +417,6 @@ onezone.add_command(reclaim)
 onezone.add_command(audit)
 onezone.add_command(handover)
 onezone.add_command(promote)
-onezone.add_command(protect_credentials)
 onezone.add_command(serversync)
 onezone.add_command(set_endpoint)
 

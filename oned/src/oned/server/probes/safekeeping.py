@@ -1,19 +1,17 @@
-"""Compares a server with the production profile, and finds what is left for a person to do.
-
-The probes ``credentials`` and ``sealing`` cover two protections, and this one the others.
-"""
+"""Finds what a person has yet to do so that the zone can come back: backups, and their key."""
 
 import asyncio
+import ipaddress
 import os
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from oned.base.advice import LOCAL
 from oned.base.background import until_tick
 from oned.config import Config, Environment, profile
 from oned.config.installation import installation_of
-from oned.fitness import problems, remedies
+from oned.fitness import problems
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model import standby
@@ -22,6 +20,8 @@ from oned.model.tables.backup_report import BackupReport
 from oned.model.tables.entry import Reader
 from oned.server.probes.backups import NIGHTLY_FILE
 from oned.server.probes.files import Background
+from oned.storage.sealed import keys
+from oned.storage.sealed.keys import Keyring
 
 COPIED_FILE = "nightly-backup.copied"
 """In the state directory. Whatever brings the nightly backups to another machine touches it."""
@@ -32,14 +32,6 @@ COPY_LAG_SECONDS = 8 * 86400
 PAUSE_SECONDS = 2.0
 
 
-def step(config: Config, environment: Environment) -> str:
-    """Return the remedy that gives this server's zone the production profile."""
-    advice = remedies.ALL[problems.NOT_PRODUCTION.name]
-    if config.federation.solo:
-        advice = replace(advice, general="Run 'oned harden' as root.")
-    return advice.fit(installation_of(config, environment))
-
-
 @dataclass(frozen=True, slots=True)
 class Nightly:
     """What a server shares about its nightly backups. One server's are enough for the zone."""
@@ -48,13 +40,21 @@ class Nightly:
     is_copied: bool = False
 
 
-class Production(Probe[Nightly]):
-    """Checks HTTPS, the schedule and place of backups, the settings, and the recovery key.
+@dataclass(frozen=True, slots=True)
+class _Keys:
+    """``seals``: a sealing key is installed. ``left``: a recovery key's path on this server."""
+
+    seals: bool = True
+    left: str = ""
+
+
+class Safekeeping(Probe[Nightly]):
+    """Checks the schedule and place of backups, and the recovery key.
 
     ``reader`` returns None while there is no usable data.
     """
 
-    name = "production"
+    name = "production"  # by which servers of release 0.7 know its facts
     shares = Nightly
 
     def __init__(
@@ -63,14 +63,12 @@ class Production(Probe[Nightly]):
         self._config = config
         self._environment = environment
         self._reader = reader
-        self._step = step(config, environment)
         self._is_local = installation_of(config, environment).platform == LOCAL
-        self._is_exposed = not profile.is_on_loopback(config)
-        self._of_settings = tuple(self._judge_settings())
-        self._key_file = config.path.absolute().with_name(profile.RECOVERY_KEY)
-        self._background: Background[tuple[Nightly, bool]] = Background()
+        self._is_exposed = not _is_loopback(config.listen_address)
+        self._keyring = Keyring.of(config.path)
+        self._background: Background[tuple[Nightly, _Keys]] = Background()
         self._nightly: Nightly | None = None
-        self._has_key = False
+        self._keys = _Keys()
         self._needs_nightly = False
 
     async def run(self) -> None:
@@ -82,7 +80,7 @@ class Production(Probe[Nightly]):
     async def step(self) -> None:
         """Reread the files and the database. What hangs or is unreadable keeps its last value."""
         if (files := await self._background.result(self._read_files)) is not None:
-            self._nightly, self._has_key = files
+            self._nightly, self._keys = files
         if self._is_exposed and not self._is_local and (reader := self._reader()) is not None:
             is_reported = backup_report.read(reader) != BackupReport()
             self._needs_nightly = not (is_reported or standby.is_read_only(reader))
@@ -92,40 +90,25 @@ class Production(Probe[Nightly]):
         return self._nightly
 
     def judge(self, peers: Mapping[str, Nightly]) -> Iterator[Finding]:
-        """Yield a finding for each missing protection, and for each task that is left."""
-        yield from self._of_settings
+        """Yield a finding for each task that is left."""
         if self._nightly is not None:
             yield from self._judge_backups([self._nightly, *peers.values()])
-        if self._has_key:
+        if self._keys.left:
             yield problems.RECOVERY_KEY.found(
                 f"The recovery key is still on {self._environment.server_name}",
-                remedy=f"Store a copy of {self._key_file} away from the servers and their backups,"
+                remedy=f"Store a copy of {self._keys.left} away from the servers and their backups,"
                 " then delete the file. Without that key, no backup can be opened.",
             )
-
-    def _judge_settings(self) -> Iterator[Finding]:
-        """Yield a finding each if oned.conf allows plain HTTP, or lacks a setting."""
-        config = self._config
-        if self._is_exposed and config.api_scheme != "https":
-            # "oned zone harden" is for zones on loopback, and leaves the protocol alone.
-            remedy = "" if self._is_local else self._step
-            if remedy and config.api_tls and not self._environment.pod_name:
-                remedy = (
-                    "Once all clients use HTTPS, run 'oned harden --https-only' on each server."
-                )
-            yield problems.PLAIN_HTTP.found("The API accepts plain HTTP", remedy=remedy)
-        # The operator writes RETENTION only if it is asked to, so there even zeros are a choice.
-        is_in_spec = self._environment.pod_name and config.attributes.vector("RETENTION")
-        if not (is_in_spec or profile.has_retention(config)):
-            text = "Old records have no retention, so they are kept forever"
-            yield problems.NO_RETENTION.found(text, remedy=self._step)
+        elif not (self._keys.seals or self._is_local):
+            text = "Backups are not sealed for a recovery key, so the zone's one_key must be kept"
+            yield problems.RECOVERY_KEY.found(text)
 
     def _judge_backups(self, servers: list[Nightly]) -> Iterator[Finding]:
         """Yield a finding if the zone has no scheduled backups, or only on its servers."""
         if not any(server.has_run for server in servers):
             if self._needs_nightly:
                 text = "No scheduled backup has run yet"
-                yield problems.NO_BACKUPS.found(text, remedy=self._step)
+                yield problems.NO_BACKUPS.found(text)
         elif not (self._environment.pod_name or any(server.is_copied for server in servers)):
             yield problems.BACKUPS_LOCAL.found(
                 "The nightly backups are only on the servers' own disks",
@@ -134,12 +117,26 @@ class Production(Probe[Nightly]):
                 f" 'touch {self._environment.var / COPIED_FILE}'.",
             )
 
-    def _read_files(self) -> tuple[Nightly, bool]:
-        """Return the state of the nightly backups, and whether the key is here. This blocks."""
+    def _read_files(self) -> tuple[Nightly, _Keys]:
+        """Return the state of the nightly backups, and of the keys. This blocks."""
         taken = _modified(self._environment.var / NIGHTLY_FILE)
         copied = _modified(self._environment.var / COPIED_FILE)
         is_copied = taken is not None and copied is not None and taken - copied < COPY_LAG_SECONDS
-        return Nightly(taken is not None, is_copied), os.path.exists(self._key_file)  # noqa: PTH110
+        places = [self._config.path.absolute().with_name(profile.RECOVERY_KEY)]
+        if not (
+            self._config.standby or self._environment.pod_name
+        ):  # A primary of 0.7 may need it.
+            places.append(Path(self._keyring.folder, keys.RECOVERY_KEY))
+        left = next(filter(os.path.exists, map(str, places)), "")
+        return Nightly(taken is not None, is_copied), _Keys(self._keyring.seals(), left)
+
+
+def _is_loopback(address: str) -> bool:
+    """Return True if no other machine can reach it. Such a zone is a trial, without backups."""
+    try:
+        return ipaddress.ip_address(address).is_loopback
+    except ValueError:
+        return address.lower() == "localhost"
 
 
 def _modified(path: Path) -> float | None:
