@@ -68,7 +68,7 @@ class _Clients:
         self._tokens: dict[int, str] = {}
 
     async def prepare(self, users: int) -> None:
-        """Create the users and their tokens, protect the zone, and wait for the conversion."""
+        """Create the users and their tokens, and wait until the zone is protected."""
         zone = self._zone
         url = zone.endpoint(leader := zone.leader())
         for number in range(users):
@@ -77,7 +77,6 @@ class _Clients:
             self._passwords[uid] = session = f"{name}:{name * 3}"
             token = await _retry(self._http, url, "user.login", session, name, "", -1, -1)
             self._tokens[uid] = f"{name}:{token}"
-        await _retry(self._http, url, "zone.protectcredentials", zone.session, 0)
 
         def is_protected() -> bool:
             return (zone.status(leader) or {}).get("credentials") == "protected"

@@ -176,17 +176,15 @@ class InstalledZone(Zone):
         """Return the text of each problem or notice that some server lists, by its name.
 
         ``flapping`` is left out, because the run itself keeps changing the leader.
-        ``not_production`` is replaced by its parts.
         """
         texts = {}
         for name, status in (await self.statuses()).items():
             if status is None:
                 texts["unreachable"] = f"{name} does not answer"
             else:
-                listed = [*status["problems"], *status.get("lacks", ())]
+                listed = status["problems"]
                 texts |= {problem["name"]: problem["text"] for problem in listed}
         texts.pop("flapping", None)
-        texts.pop("not_production", None)
         return texts
 
     async def wait_until_healthy(self, *tolerated: str) -> None:

@@ -57,7 +57,6 @@ class Server(Machine):
         self.succeeds("oned", "setup")
         self.serve("serve")
         wait_until(lambda: self.status().get("serving"), "the server leads", 120)
-        self.succeeds("onezone", "protect-credentials")
 
     def join(self, first: Server) -> None:
         first.serve("pki", "serve")

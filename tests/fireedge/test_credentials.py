@@ -9,9 +9,7 @@ import json
 import os
 import re
 import subprocess
-import sys
 import time
-from pathlib import Path
 from urllib.error import HTTPError
 from urllib.request import HTTPCookieProcessor, ProxyHandler, Request, build_opener
 from xml.sax.saxutils import escape
@@ -136,15 +134,6 @@ def fireedge(build, demo, tmp_path_factory):
 def admin(demo, fireedge):
     """Open a session before the zone is protected."""
     return Login(fireedge, *demo.session.split(":"))
-
-
-@pytest.fixture(scope="module", params=["plain", "protected"], autouse=True)
-def state(request, demo, admin):
-    is_protected = request.param == "protected"
-    if is_protected:
-        demo.python(str(Path(sys.executable).with_name("onezone")), "protect-credentials")
-    assert admin.user()["PASSWORD"].startswith("$argon2id$") == is_protected
-    return request.param
 
 
 @pytest.fixture

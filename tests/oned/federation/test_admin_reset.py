@@ -9,6 +9,7 @@ from oned.model.accounts import passwords
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.tables.entry import Change
+from oned.resources.zone.credentials import conversion
 from oned.resources.zone.credentials.admin_reset import RESET
 from tests.oned.federation.scenarios import add_user, scenario, works
 from tests.oned.federation.standby_site import ARCHIVE, Site
@@ -57,7 +58,7 @@ async def test_a_slave_in_contact_refers_to_its_master(world):
 @scenario
 async def test_a_lone_slave_keeps_the_password_only_if_it_is_promoted(world, is_promoted):
     master, slave, _ = zones = await world.federate(3)
-    await master("zone.protectcredentials", 0)
+    await master.decide(conversion.begin)
     await asyncio.sleep(15)
     world.isolate(master)
     await asyncio.sleep(30)

@@ -16,12 +16,12 @@ from tests.oned.federation.scenarios import add_user, scenario, set_level
 from tests.oned.federation.world import Refused
 
 NEXT = LATEST + 1
-"""The zone level that brings federation level 4."""
+"""The zone level that brings federation level 5."""
 
 
 @pytest.fixture(autouse=True)
 def _next_level(monkeypatch):
-    monkeypatch.setitem(membership.ZONE_LEVELS, 4, NEXT)
+    monkeypatch.setitem(membership.ZONE_LEVELS, 5, NEXT)
 
 
 @pytest.fixture
@@ -72,8 +72,8 @@ async def test_a_stored_federation_below_the_floor_reaches_it(world, outdated, l
     await world.settle()
     for zone in zones.values():
         assert {"user-0", "user-100", "user-101", "last"} <= set(zone.names("user_pool"))
-        assert zone.status.level == 3
-        assert {it.level for it in membership.members(zone.database)} == {3}
+        assert zone.status.level == 4
+        assert {it.level for it in membership.members(zone.database)} == {4}
 
 
 @scenario
@@ -90,13 +90,13 @@ async def test_no_zone_joins_beside_one_below_the_floor(world, outdated):
 async def test_the_level_rises_with_the_last_zone(world, order):
     zones = await world.federate(3)
     for number in order:
-        assert [zone.status.level for zone in zones] == [3, 3, 3]
+        assert [zone.status.level for zone in zones] == [4, 4, 4]
         set_level(zones[number], NEXT)
         await add_user(zones[1], f"user-{number}")
         await asyncio.sleep(10)
         await world.settle()
-    assert [(zone.status.level, zone.status.epoch) for zone in zones] == [(4, 1)] * 3
-    with pytest.raises(Failure, match="has level 4, and the new zone knows 3"):
+    assert [(zone.status.level, zone.status.epoch) for zone in zones] == [(5, 1)] * 3
+    with pytest.raises(Failure, match="has level 5, and the new zone knows 4"):
         await world.add().join(zones[0])
 
 
@@ -109,11 +109,11 @@ async def test_a_slave_that_missed_the_rise_can_be_promoted(world):
     for zone in (master, other):
         set_level(zone, NEXT)
     await asyncio.sleep(10)
-    assert [zone.status.level for zone in zones] == [4, 3, 4]
+    assert [zone.status.level for zone in zones] == [5, 4, 5]
     await slave.decide(promotion.promote, force=True)
     await world.settle()
     await asyncio.sleep(10)
-    assert [(zone.status.level, zone.status.master_id) for zone in zones] == [(4, 100)] * 3
+    assert [(zone.status.level, zone.status.master_id) for zone in zones] == [(5, 100)] * 3
 
 
 @scenario
@@ -127,10 +127,10 @@ async def test_a_backup_from_before_the_rise_keeps_an_earlier_expulsion(world):
     await asyncio.sleep(10)
     master.restore(backup, on_empty_disk=True)
     await asyncio.sleep(10)
-    assert "has level 4: upgrade this zone" in await master.read("WAITING", "federation.status")
+    assert "has level 5: upgrade this zone" in await master.read("WAITING", "federation.status")
     set_level(master, NEXT)
     await world.settle(master, slave)
-    assert (master.status.level, [it.zone_id for it in slave.status.members]) == (4, [0, 100])
+    assert (master.status.level, [it.zone_id for it in slave.status.members]) == (5, [0, 100])
 
 
 @scenario

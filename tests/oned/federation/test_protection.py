@@ -9,6 +9,7 @@ from oned.model.accounts import passwords, protection, users
 from oned.model.accounts.protection import State
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.tables import repairs
+from oned.resources.zone.credentials import conversion
 from tests.oned.federation.rejoining import errors, join, rejoin, token_for
 from tests.oned.federation.scenarios import ALICE, add_token, add_user, scenario, works
 from tests.oned.federation.standby_site import ARCHIVE, Site
@@ -23,8 +24,8 @@ def _cheap_hashes(monkeypatch):
     monkeypatch.setattr(passwords, "_MEMORY_KIB", 8)
 
 
-def protect(zone, **options):
-    return zone("zone.protectcredentials", zone.services.zone_id, **options)
+def protect(zone):
+    return zone.decide(conversion.begin)
 
 
 def state(zone):

@@ -47,6 +47,18 @@ class MixedZone(LocalZone):
         )
         assert done.returncode == 0, done.stdout + done.stderr
 
+    def found_unprotected(self) -> None:
+        """Start a new zone with unprotected credentials, held at level 8 until ``protect``."""
+        self.start_missing(str(Path(__file__).with_name("unprotected")))
+
+    def protect(self, *states: str) -> None:
+        """Release the level, and wait until credentials are protected, or in one of ``states``."""
+        self.call("one.zone.holdlevel", 0, False)
+        self.until(
+            lambda: (self.status(self.leader()) or {}).get("credentials") in (*states, "protected"),
+            "credentials are protected",
+        )
+
     def replace(self, name: str, source: str, while_stopped: Callable[[], object] = int) -> None:
         """Stop a server and start it from another release's source, once it has what all have."""
         server = self.named(name)

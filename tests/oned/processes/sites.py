@@ -1,5 +1,6 @@
 """A primary and its standby, each on a machine of its own."""
 
+import shutil
 import sqlite3
 import urllib.request
 from contextlib import closing
@@ -75,6 +76,7 @@ class Sites:
             f'ARCHIVE=[LOCATION="{self.own_archive}",INTERVAL=1]'
         )
         site = Site(self._folder / "standby", f"{settings}\n{self._settings}", servers)
+        shutil.copy(self._folder / "primary/one_key", site.directory)
         site.run("onedb", "restore", self.archive, "--latest", "--first-server", "--standby")
         return self._up(site)
 

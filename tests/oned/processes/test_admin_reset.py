@@ -26,10 +26,10 @@ FACTOR = "SUNSTONE=[TWO_FACTOR_AUTH_SECRET=JBSWY3DPEHPK3PXP]"
 def zone(tmp_path_factory):
     running = MixedZone(tmp_path_factory.mktemp("reset") / "zone")
     try:
-        running.up()
+        running.found_unprotected()
         for number in range(USERS):
             call(running, "one.user.allocate", f"user-{number}", "a-secret", "core", [0])
-        running.until(lambda: succeeds(running, "one.zone.protectcredentials", 0), "it is accepted")
+        running.protect("converting")
         leader = running.leader()
         assert running.status(leader)["credentials"] == "converting"
         running.kill(leader)

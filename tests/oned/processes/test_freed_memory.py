@@ -12,12 +12,12 @@ HASH_BYTES = 19 << 20
 
 def test_password_hashes_leave_no_memory_behind(tmp_path):
     zone = MixedZone(tmp_path / "zone", 1)
-    zone.up()
+    zone.found_unprotected()
     try:
         zone.call("one.user.allocate", "plain", "a-secret", "core")
         pid = zone.leader()["pid"]
         before = resident_bytes(pid)
-        zone.call("one.zone.protectcredentials", 0)
+        zone.protect()
         zone.wait_until_migrated()
         for name in ("alice", "bob", "carol"):
             uid = zone.call("one.user.allocate", name, "a-secret", "core")

@@ -75,8 +75,6 @@ def test_a_follower_without_the_key_calls_no_token_wrong(zone, tmp_path, monkeyp
     tokens = [
         ask(zone.leader(), ANN, "user.login", "ann", text, 3600)[1] for text in ("", "own-word")
     ]
-    wait_until(lambda: ask(zone.leader(), zone.session, "zone.protectcredentials", 0)[0], "on")
-    wait_until(lambda: zone.status(zone.leader())["credentials"] == "protected", "protected")
     zone.kill(follower := follower_of(zone))
     servers = local_zone.LocalZone(zone.directory)
     servers.load()

@@ -2,7 +2,6 @@
 
 import gzip
 import re
-import shutil
 import time
 import xmlrpc.client
 from base64 import b64encode
@@ -17,7 +16,7 @@ from oned.cli.server import local_zone
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import at_rest
 from oned.storage.credentials import _Cipher
-from tests.oned.processes.local_zone import LocalZone
+from tests.oned.processes.mixed_zone import MixedZone
 from tests.oned.processes.sites import Sites
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
@@ -33,13 +32,13 @@ def until(check):
         time.sleep(0.2)
 
 
-class Zone(LocalZone):
+class Zone(MixedZone):
     def attempt(self, method, *arguments, session=None, server=None):
         with xmlrpc.client.ServerProxy((server or self.leader())["endpoint"]) as proxy:
             return getattr(proxy.one, method)(session or self.session, *arguments)[:2]
 
     def call(self, method, *arguments):
-        is_ok, answer = self.attempt(method, *arguments)
+        is_ok, answer = self.attempt(method.removeprefix("one."), *arguments)
         assert is_ok, answer
         return answer
 
@@ -59,7 +58,7 @@ class Zone(LocalZone):
         """Return whether ``key`` decrypts a credential, and an attribute, of a new backup."""
         url = self.leader()["endpoint"].replace("/RPC2", "/backup")
         login = {"Authorization": f"Basic {b64encode(self.session.encode()).decode()}"}
-        with urlopen(Request(url, headers=login)) as response:
+        with urlopen(Request(url, headers=login | {"X-One-Backup": "plain"})) as response:
             text = gzip.decompress(response.read()).decode()
         return _Cipher(key.keys).has_marker(text), key.seal("guest") in text
 
@@ -76,7 +75,7 @@ def zone(tmp_path):
         config.write_text(re.sub(r"RAFT ?= ?\[", "RAFT=[LOG_PURGE_TIMEOUT=1,", config.read_text()))
     zone = Zone(tmp_path, 2)
     try:
-        zone.up()
+        zone.found_unprotected()
         yield zone
     finally:
         zone.down()
@@ -91,7 +90,7 @@ def test_the_life_of_the_key(zone):
     zone.call("vm.allocate", VM, False)
     secrets = (token, CONSOLE_PASSWORD, sha256(b"her-password").hexdigest())
     assert all(map(zone.stores, secrets))
-    until(lambda: zone.attempt("zone.protectcredentials", 0)[0])
+    zone.protect()
     until(lambda: not any(map(zone.stores, secrets)))
     zone.call("vm.allocate", VM, False)
     until(lambda: "<LCM_STATE>3<" in zone.call("vm.info", 1))
@@ -135,17 +134,13 @@ def test_the_life_of_the_key(zone):
     assert not any(map(zone.stores, secrets))
 
 
-def test_a_standby_copies_credentials_without_the_key_and_with_it(tmp_path):
+def test_a_standby_copies_credentials(tmp_path):
     with ExitStack() as stack:
         sites = Sites(tmp_path, stack)
         primary = sites.primary()
         standby = sites.standby()
         primary.one.vm.allocate(VM)
-        primary.one.zone.protectcredentials(0)
-        until(lambda: standby.report()["credentials"] == "protected")
-        assert at_rest.is_sealed(standby.one.vm.info(0).TEMPLATE["GRAPHICS"]["PASSWD"])
-        for key in primary.directory.rglob("one_key"):
-            shutil.copy(key, standby.directory / key.relative_to(primary.directory))
+        until(lambda: standby.one.vmpool.info(-2, -1, -1, -1).VM)
         until(lambda: standby.one.vm.info(0).TEMPLATE["GRAPHICS"]["PASSWD"] == CONSOLE_PASSWORD)
         primary.one.vm.allocate(VM)
         primary.one.user.update(0, f'TOKEN_PASSWORD="\\"{CONSOLE_PASSWORD}"', 1)

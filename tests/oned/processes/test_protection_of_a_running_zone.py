@@ -56,7 +56,9 @@ def run(zone, program, *arguments):
 
 def take_backup(zone):
     path = zone.directory / f"backup-{time.monotonic_ns()}.bck"
-    done = run(zone, "onedb", "backup", "--server", zone.leader()["endpoint"], "--to", path)
+    done = run(
+        zone, "onedb", "backup", "--plain", "--server", zone.leader()["endpoint"], "--to", path
+    )
     assert done.returncode == 0, done.stderr
     return gzip.decompress(path.read_bytes())
 
@@ -178,7 +180,7 @@ def acts_as(server, service, key, user):
 
 def start_with_onegate(zone):
     """Start the zone with OneGate, a host and hooks that log calls. Return OneGate's ports."""
-    zone.up()
+    zone.found_unprotected()
     zone.down()
     ports = free_ports(3)
     for server, port in zip(zone.listed(), ports, strict=True):
@@ -221,8 +223,7 @@ async def test_a_new_backup_gives_no_login(zone, mysql):
         assert found_in(take_backup(zone), secrets) >= secrets.keys() - not_stored
 
         with written_to(zone):
-            done = run(zone, "onezone", "protect-credentials")
-            assert done.returncode == 0, done.stderr
+            zone.protect()
             assert found_in(take_backup(zone), secrets) == set()
 
             await new.create()

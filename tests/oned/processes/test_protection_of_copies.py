@@ -1,13 +1,14 @@
 """Real servers: protected credentials in a federation, a standby, a restore and an import."""
 
 import hashlib
-import shutil
+import time
 from contextlib import ExitStack
 
 import pyone
 import pytest
 
 from lab.opennebula import Database
+from oned.server.probes.credentials import PAUSE_SECONDS
 from tests.oned.processes.machines import until
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone
 from tests.oned.processes.sites import Site, Sites
@@ -26,10 +27,11 @@ def stack():
 
 @pytest.fixture
 def start(tmp_path, stack):
-    def start_zone(name):
+    def start_zone(name, *, is_protected=True):
         site = Site(tmp_path / name, "")
         stack.callback(site.down)
-        MixedZone(site.directory, 1).start_missing(PRESENT)
+        zone = MixedZone(site.directory, 1)
+        zone.start_missing(PRESENT) if is_protected else zone.found_unprotected()
         return site
 
     return start_zone
@@ -38,10 +40,6 @@ def start(tmp_path, stack):
 def add_ann(site):
     site.one.user.allocate("ann", PASSWORD, "core")
     site.one.user.login("ann", TOKEN, -1, 1)
-
-
-def protect(site, code=0):
-    return site.run("onezone", "protect-credentials", code=code)
 
 
 def join(slave, master, code=0):
@@ -66,37 +64,30 @@ def assert_protected(site):
         ann("close")()
 
 
-def test_a_federation_is_protected_from_any_zone(start):
-    master, slave, late = start("west"), start("east"), start("north")
-    assert "Older backups" in protect(late)
+def test_a_federation_is_protected_once_its_last_zone_has_level_9(start):
+    master, slave = start("west", is_protected=False), start("east", is_protected=False)
     join(slave, master)
     add_ann(slave)
-    assert "other zones follow" in protect(slave)
-    assert slave.report()["credentials"] == "protected"
-    join(late, master)
+    slave.one.zone.holdlevel(slave.report()["zone_id"], False)
+    until(lambda: "would spread to zone 0" in str(slave.report()["problems"]), "the slave waits")
+    assert master.report()["credentials"] == slave.report()["credentials"] == "plain"
+    MixedZone(master.directory, 1).protect()
+    join(late := start("north"), master)
     for site in (master, slave, late):
         assert_protected(site)
 
 
-def test_a_standby_without_the_key_follows_and_takes_over_with_it(tmp_path, stack):
+def test_a_standby_takes_over_with_protected_credentials(tmp_path, stack):
     sites = Sites(tmp_path, stack)
     primary = sites.primary()
-    add_ann(primary)
     standby = sites.standby()
-    assert "read-only standby" in protect(standby, code=255)
-    protect(primary)
-    assert_hidden(standby)
-    assert "one_key" in standby.run("onezone", "promote", 0, "--drill", code=255)
-    for key in primary.directory.rglob("one_key"):
-        shutil.copy(key, standby.directory / key.relative_to(primary.directory))
-    standby.down()
-    standby.up()
+    add_ann(primary)
     primary.run("onezone", "handover", 0)
     standby.run("onezone", "promote", 0)
     assert_protected(standby)
 
 
-def test_an_import_is_protected_and_a_restore_has_its_backups_state(start, tmp_path):
+def test_an_import_is_protected_once_it_is_active(start, tmp_path):
     old = Database()
     old.user("ann", PASSWORD)
     old.write_sqlite(tmp_path / "old.db")
@@ -107,19 +98,16 @@ def test_an_import_is_protected_and_a_restore_has_its_backups_state(start, tmp_p
     site.run("onedb", "import", tmp_path / "old.db", "-f", "--one-key", key)
     site.up()
     site.one.user.login("ann", TOKEN, -1, 1)
-    site.run("onedb", "backup", tmp_path / "plain.bck")
-    protect(site)
-    assert_protected(site)
+    time.sleep(3 * PAUSE_SECONDS)
+    assert site.report()["credentials"] == "plain", "it may return to OpenNebula"
     site.run("onezone", "activate", 0)
+    assert_protected(site)
     site.run("onedb", "backup", tmp_path / "protected.bck")
 
-    for state in ("plain", "protected"):
-        site.down()
-        (site.directory / "one_auth").write_text(f"oneadmin:after-{state}")
-        site.run("onedb", "restore", tmp_path / f"{state}.bck", "-f", "--first-server")
-        site.up()
-        assert site.report()["credentials"] == state
-        protect(site)
-        assert_protected(site)
+    site.down()
+    (site.directory / "one_auth").write_text("oneadmin:after-the-restore")
+    site.run("onedb", "restore", tmp_path / "protected.bck", "-f", "--first-server")
+    site.up()
+    assert_protected(site)
     assert "Total errors found: 0" in site.run("onedb", "fsck")
     assert "stored credentials" not in site.run("onezone", "check")

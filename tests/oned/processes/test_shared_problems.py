@@ -21,8 +21,6 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 
 SECONDS = 60
 OF_A_BUSY_MACHINE = {"cpu", "disk_speed", "disk_space", "disks_slow", "flapping"}
-LACKS = {"unsealed", "plain_credentials", "no_retention"}
-"""The parts of ``not_production``, which have series of their own."""
 
 
 @pytest.fixture
@@ -53,11 +51,10 @@ async def lists_of(zone, name):
     assert "payroll" not in status + metrics
     families = {family.name: family for family in text_string_to_metric_families(metrics)}
     series = {sample.labels["name"] for sample in families["oned_problem"].samples if sample.value}
-    assert "not_production" not in series or series & LACKS
     displays = (
         {finding["NAME"] for finding in findings},
         {problem["name"] for problem in json.loads(status)["problems"]},
-        series - LACKS,
+        series,
         {problem["name"] for problem in health["problems"] + health["notices"]},
     )
     return [names - OF_A_BUSY_MACHINE for names in displays]
@@ -73,7 +70,7 @@ async def test_the_list_is_the_same_everywhere_and_survives_the_leader(zone):
     async def wait_for(*expected):
         deadline = time.monotonic() + SECONDS
         for name in running:
-            while (shown := await lists_of(zone, name)) != [{"not_production", *expected}] * 4:
+            while (shown := await lists_of(zone, name)) != [set(expected)] * 4:
                 assert time.monotonic() < deadline, (name, shown)
 
     async def kill_leader():

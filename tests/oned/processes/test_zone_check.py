@@ -23,7 +23,7 @@ pytestmark = [
 
 SECONDS = 45
 OF_A_BUSY_MACHINE = {"cpu", "disk_speed", "disk_space"}
-UNRELATED = OF_A_BUSY_MACHINE | {"not_production"}
+UNRELATED = OF_A_BUSY_MACHINE | {"recovery_key"}
 
 
 def command(endpoint, auth_file, *words, program="onezone"):

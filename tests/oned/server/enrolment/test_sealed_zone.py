@@ -68,7 +68,7 @@ class Server(Machine):
 
     def problems(self):
         status = self.status()
-        return {problem["name"] for problem in status["problems"] + status["lacks"]}
+        return {problem["name"] for problem in status["problems"]}
 
     def start(self):
         self.edit(r"127\.0\.0\.\d+", self.address)
@@ -125,9 +125,9 @@ def test_a_followers_backup_and_the_key_bring_the_zone_back(first, machine, tmp_
     follower = machine("follower")
     follower.join(first)
     first.succeeds("onedb", "seal", "--new-key", key)
-    assert "unsealed" in first.problems()
+    assert "recovery_key" in first.problems()
     follower.succeeds("oned", "pki", "renew", "--from", first.ca_port)
-    wait_until(lambda: "unsealed" not in first.problems(), "both seal", 60)
+    wait_until(lambda: "recovery_key" not in first.problems(), "both seal", 60)
     (follower.etc / "oned.env").write_text("ONED_SERVER_PEER=127.0.0.2:1\nONE_BACKUPS_KEPT=3\n")
     output = first.succeeds("onedb", "backup", file, "--server", follower.url, "--verify")
     assert ("It is sealed" in output, "Warning" in output) == (True, False), output
@@ -270,7 +270,6 @@ def test_one_auth_of_the_caller_is_not_mistaken_for_the_servers(first, machine, 
     own.parent.mkdir()
     own.write_text("alice:a-secret\n")
     zone_key = (first.var / ".one/one_key").read_bytes()
-    first.succeeds("onezone", "protect-credentials")
     first.succeeds("onedb", "seal", "--new-key", key)
     first.stop()
     first.environment["ONE_AUTH"] = str(own)

@@ -1,35 +1,34 @@
-"""What a server lacks of the production profile, and what is left for a person to do."""
+"""What is left for a person to do so that the zone can come back."""
 
 import os
 import subprocess
-from pathlib import Path
 
 import pytest
 
-from oned.config import default_text, load_environment, parse_config, profile
+from oned.config import load_environment, parse_config, profile
 from oned.model import standby
 from oned.model.tables import attributes, backup_report
-from oned.server.probes import production
 from oned.server.probes.backups import NIGHTLY_FILE
-from oned.server.probes.production import COPIED_FILE, Nightly, Production
+from oned.server.probes.safekeeping import COPIED_FILE, Nightly, Safekeeping
 from tests.oned.resources.conftest import inventory
 from tools.commands import ROOT
 
 __all__ = ["inventory"]  # fixtures
 
 DAY = 86400
-HTTPS = 'API_TLS = [ CERTIFICATE = "/tls.crt", KEY = "/tls.key" ]\n'
-READY = profile.with_retention(HTTPS)
-ZEROS = "RETENTION = [ DONE_VM_DAYS = 0, HISTORY_DAYS = 0, ACCOUNTING_DAYS = 0 ]\n"
+READY = ""
 POD = {"ONED_POD_NAME": "zone-0"}
 
 
 @pytest.fixture
 def found(tmp_path, inventory):
+    (tmp_path / "sealing").mkdir()
+    (tmp_path / "sealing/sealing_key").touch()
+
     async def judge(text, *peers, **variables):
         config = parse_config(text, path=tmp_path / "oned.conf")
         variables |= {"ONED_VAR": str(tmp_path), "ONED_SERVER_NAME": "a"}
-        probe = Production(config, load_environment(config, variables), lambda: inventory)
+        probe = Safekeeping(config, load_environment(config, variables), lambda: inventory)
         await probe.step()
         return {finding.name: finding for finding in probe.judge(dict(enumerate(peers)))}
 
@@ -37,39 +36,16 @@ def found(tmp_path, inventory):
 
 
 @pytest.mark.parametrize(
-    ("text", "variables", "expected"),
-    [
-        (default_text(), {}, "plain_http no_retention no_backups"),
-        (profile.with_retention(default_text()), {}, "plain_http no_backups"),
-        (READY, {}, "no_backups"),
-        (READY.replace("KEY", "ALLOW_HTTP = YES, KEY"), {}, "plain_http no_backups"),
-        (f"{HTTPS}RETENTION = [ DONE_VM_DAYS = 0 ]", {}, "no_backups"),
-        (HTTPS + ZEROS, POD, "no_backups"),
-        (HTTPS, POD, "no_retention no_backups"),
-        ('LISTEN_ADDRESS = "127.0.0.2"', {}, "no_retention"),
-        ('LISTEN_ADDRESS = "::1"', {}, "no_retention"),
-        ("LISTEN_ADDRESS = localhost", {}, "no_retention"),
-        ("LISTEN_ADDRESS = front-end", {}, "plain_http no_retention no_backups"),
-    ],
-    ids=lambda value: str(value)[:30],
+    ("address", "expected"),
+    [("127.0.0.2", []), ("::1", []), ("localhost", []), ("front-end", ["no_backups"])],
 )
-async def test_what_the_settings_lack(found, text, variables, expected):
-    assert " ".join(await found(text, **variables)) == expected
+async def test_a_zone_beyond_loopback_needs_backups(found, address, expected):
+    assert list(await found(f'LISTEN_ADDRESS = "{address}"')) == expected
 
 
-@pytest.mark.parametrize(
-    ("text", "variables", "expected"),
-    [
-        ('FEDERATION = [ SERVER_ID = "AUTO" ]', {}, "'oned harden' as root on each server, the CA"),
-        ("", {}, "'oned harden' as root."),
-        ("", POD, "'spec.profile: Production'"),
-        ("", {"ONE_AUTH": "/my zone/one_auth"}, "'oned zone harden --dir '/my zone''"),
-    ],
-)
-def test_the_step_fits_the_installation(text, variables, expected):
-    config = parse_config(text, path=Path("/my zone/a/oned.conf"))
-    variables = variables | {"ONED_VAR": "/my zone/a/var", "ONED_SERVER_NAME": "a"}
-    assert expected in production.step(config, load_environment(config, variables))
+async def test_a_zone_needs_a_recovery_key(found, tmp_path):
+    (tmp_path / "sealing/sealing_key").unlink()
+    assert "onedb seal" in (await found(READY))["recovery_key"].remedy
 
 
 @pytest.mark.parametrize("kind", ["reported", "standby"])
