@@ -38,7 +38,7 @@ class ProxiedServer(LocalServer):
 
     @property
     def endpoint(self) -> str:
-        return f"{self.config.api_scheme}://{self.host}:{self.config.port}/RPC2"
+        return f"{self.scheme}://{self.host}:{self.config.port}/RPC2"
 
     @property
     def peer_endpoint(self) -> str:

@@ -1,4 +1,4 @@
-"""Clients and a server's own commands in a zone with only HTTPS, under the zone's own CA."""
+"""Clients and a server's own commands in a zone with HTTPS, under the zone's own CA."""
 
 import json
 import re
@@ -69,9 +69,8 @@ def create_vm(machine, name):
 def test_a_newcomer_connects_logs_in_and_uses_pyone(server, client):
     server.succeeds("oneuser", "create", "alice", "a long a-secret")
     login = ("--user", "alice", "--password", "a long a-secret")
-    for url in (server.url, server.url.replace("https", "http")):
-        code, output = client.run("onevm", "list", "--endpoint", url, *login)
-        assert (code, "onezone connect 127.0.0.21:2633 --fingerprint" in output) == (255, True)
+    code, output = client.run("onevm", "list", "--endpoint", server.url, *login)
+    assert (code, "onezone connect 127.0.0.21:2633 --fingerprint" in output) == (255, True)
 
     assert client.connect(server).endswith("Next, log in:\n  oneuser login NAME\n")
     client.log_in("alice", "a long a-secret")
@@ -145,10 +144,11 @@ def test_a_hook_calls_the_cli(server):
     wait_until(lambda: "hooked" in server.succeeds("onegroup", "list"), "the hook has run", 60)
 
 
-def test_the_companions_get_https_and_the_ca(server):
+def test_the_companions_get_their_server_and_the_ca(server):
     server.succeeds("onezone", "configure")
+    plain = server.url.replace("https", "http")
     for stem in ("fireedge-server", "oneflow-server"):
-        assert f'one_xmlrpc: "{server.url}"' in (server.etc / f"{stem}.conf").read_text()
+        assert f'one_xmlrpc: "{plain}"' in (server.etc / f"{stem}.conf").read_text()
         assert f'="{server.etc}/tls/ca.crt"' in (server.etc / f"{stem}.env").read_text()
 
 

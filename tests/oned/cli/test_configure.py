@@ -216,7 +216,6 @@ def test_with_a_floating_ip_every_fireedge_reaches_the_leaders_oneflow_and_event
     ("endpoint", "warning"),
     [
         ("http://192.0.2.1:2633/RPC2", "fails when that server does"),
-        ("https://192.0.2.9:2633/RPC2", "but the API serves http"),
         ("http://localhost:2633/RPC2", "only the FireEdge on the leader shows services"),
     ],
 )
@@ -225,14 +224,14 @@ def test_an_endpoint_that_does_not_work_is_named(machine, endpoint, warning):
     assert warning in machine.configure().err
 
 
-def test_with_tls_they_use_the_name_in_the_certificate_and_trust_its_ca(machine):
+def test_with_tls_they_call_this_machine_and_trust_the_ca_for_the_zones_endpoint(machine):
     (machine.etc / "oned.conf").write_text(
         'API_TLS = [ CERTIFICATE = "/tls.crt", KEY = "/tls.key", CA = "/etc/one/tls/ca.crt" ]\n'
     )
     (machine.etc / "oneflow-server.env").write_text("RUBYOPT=-W0\n")
     machine.describe("https://cloud.example:2633/RPC2")
     machine.configure()
-    assert machine.settings("oneflow")[":one_xmlrpc"] == "https://cloud.example:2633/RPC2"
+    assert machine.settings("oneflow")[":one_xmlrpc"] == "http://127.0.0.1:2633/RPC2"
     assert [(machine.etc / f"{it}-server.env").read_text() for it in ("oneflow", "fireedge")] == [
         'RUBYOPT=-W0\nSSL_CERT_FILE="/etc/one/tls/ca.crt"\n',
         'NODE_EXTRA_CA_CERTS="/etc/one/tls/ca.crt"\n',

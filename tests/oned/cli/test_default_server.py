@@ -9,7 +9,7 @@ from oned.cli.toolkit.connection import usual_client
 @pytest.mark.parametrize(
     ("text", "named", "endpoint"),
     [
-        ('API_TLS = [ CERTIFICATE = "/c", KEY = "/k" ]', "", "https://localhost:2633/RPC2"),
+        ('API_TLS = [ CERTIFICATE = "/c", KEY = "/k" ]', "", DEFAULT_ENDPOINT),
         ('API_TLS = [ CERTIFICATE = "/c", KEY = "/k" ]', DEFAULT_ENDPOINT, DEFAULT_ENDPOINT),
         ('#API_TLS = [ CERTIFICATE = "/c", KEY = "/k" ]', "", DEFAULT_ENDPOINT),
         ('PORT = 2000\nAPI_TLS = [ CERTIFICATE = "/c", KEY = "/k" ]', "", DEFAULT_ENDPOINT),

@@ -13,7 +13,7 @@ def test_defaults_follow_the_host_name_and_the_ports(monkeypatch):
     monkeypatch.setattr(socket, "gethostname", lambda: "front-1")
     environment = load_environment(Config(), {})
     assert environment.server_name == "front-1"
-    assert environment.server_endpoint == "http://front-1:2633/RPC2"
+    assert environment.server_endpoint == "https://front-1:2633/RPC2"
     assert environment.server_peer == "front-1:2635"
     assert environment.zone_endpoint == "http://localhost:2633/RPC2"
     assert environment.auth_file == Path("/var/lib/one/.one/one_auth")

@@ -1,4 +1,4 @@
-"""One port serves TLS, plain HTTP or both, and tells who sends requests in the clear."""
+"""One port serves TLS, and plain HTTP to those who may use it."""
 
 import asyncio
 import socket
@@ -12,7 +12,6 @@ from aiohttp import web
 from oned.agent.trust import client_context
 from oned.net import protocols, tls
 from oned.net.listener import Listener
-from oned.server.probes.cleartext import MEMORY_SECONDS, SENDERS_MAX, Cleartext
 
 OPENSSL = """
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ca.key \
@@ -58,23 +57,24 @@ async def post(port, context=None, body=b""):
     return answer
 
 
-async def test_both_protocols_share_a_port_and_only_plain_requests_are_noted(files, monkeypatch):
-    senders = []
-    async with listening(files, allows_plain=True, on_cleartext=senders.append) as port:
+@pytest.fixture
+def remote(monkeypatch):
+    """Clients count as other machines. Returns a rule that refuses their plain HTTP."""
+    monkeypatch.setattr(protocols, "is_remote", lambda _connection: True)
+    return lambda _address: protocols.USE_HTTPS
+
+
+async def test_both_protocols_share_a_port_and_this_machine_is_never_refused(files):
+    async with listening(files, refusal=lambda _address: protocols.USE_HTTPS) as port:
         assert (await post(port)).endswith(b"\r\n\r\nhttp")
-        assert senders == []
-        monkeypatch.setattr(protocols, "is_remote", lambda _connection: True)
         assert (await post(port, client_context(files[2]))).endswith(b"\r\n\r\nhttps")
-        assert senders == []
-        await post(port)
-        assert senders == ["127.0.0.1"]
 
 
 @pytest.mark.parametrize("size", [0, 500_000])
-async def test_a_plain_request_to_an_https_port_is_told_that_it_did_not_run(files, size):
-    async with listening(files) as port:
+async def test_a_plain_request_to_an_https_port_is_told_that_it_did_not_run(files, size, remote):
+    async with listening(files, refusal=remote) as port:
         head, _, body = (await post(port, body=b"x" * size)).partition(b"\r\n\r\n")
-    assert head.startswith(b"HTTP/1.1 400 This port serves only HTTPS\r\n")
+    assert head.startswith(b"HTTP/1.1 400 This port serves only HTTPS to other machines: use")
     assert b"X-One-Not-Run" in head
     assert b"Content-Length: %d\r\n" % len(body) in head
 
@@ -89,8 +89,8 @@ async def test_a_plain_request_to_an_https_port_is_told_that_it_did_not_run(file
         (b"POST / HTTP/1.1\r\nHost: zone:1", None),
     ],
 )
-async def test_only_a_browser_is_redirected_to_https(files, request_head, location):
-    async with listening(files) as port:
+async def test_only_a_browser_is_redirected_to_https(files, request_head, location, remote):
+    async with listening(files, refusal=remote) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(request_head + b"\r\nAccept: text/html,*/*\r\n\r\n")
         answer = await reader.read()
@@ -100,7 +100,7 @@ async def test_only_a_browser_is_redirected_to_https(files, request_head, locati
 
 
 async def test_silent_connections_make_room_for_a_client(files):
-    async with listening(files, allows_plain=True) as port:
+    async with listening(files) as port:
         silent = []
         for _ in range(6):
             silent.append(socket.create_connection(("127.0.0.1", port)))
@@ -116,17 +116,3 @@ async def test_forwarding_trusts_a_plain_ca_and_no_client_trusts_an_unknown_one(
         assert (await post(port, tls.load_api(*files).client)).endswith(b"https")
         with pytest.raises(ssl.SSLCertVerificationError):
             await post(port, client_context())
-
-
-def test_senders_in_the_clear_are_a_notice_until_they_stop():
-    now = [0.0]
-    probe = Cleartext(lambda: now[0])
-    assert list(probe.judge({})) == []
-    for number in range(2 * SENDERS_MAX):
-        probe.note(f"192.0.2.{number}")
-    now[0] += MEMORY_SECONDS - 1
-    (finding,) = probe.judge({})
-    assert (finding.name, finding.severity) == ("cleartext", 0)
-    assert "192.0.2" not in finding.detail
-    now[0] += 2
-    assert list(probe.judge({})) == []

@@ -315,12 +315,12 @@ def test_expired_certificates_are_refused(zone, tmp_path, monkeypatch):
     wait_until_loaded(zone, "peer", lambda _, found: not found["refused"])
 
 
-def test_port_speaks_https_and_nothing_else(zone):
+def test_port_speaks_https_and_plain_http_to_this_machine(zone):
     server = zone.leader()
     port = int(server["endpoint"].rpartition(":")[2].removesuffix("/RPC2"))
     with socket.create_connection(("127.0.0.1", port), timeout=5) as plain:
         plain.sendall(b"GET /RPC2 HTTP/1.1\r\nHost: a\r\n\r\n")
-        assert plain.recv(100).startswith(b"HTTP/1.1 400 This port serves only HTTPS")
+        assert plain.recv(100).startswith(b"HTTP/1.1 405")
     stranger = ssl.create_default_context()
     with pytest.raises(ClientError, match="CERTIFICATE_VERIFY_FAILED"):
         Client(server["endpoint"], zone.session, 5.0, stranger).call("one.zone.info", 0)

@@ -17,6 +17,7 @@ from typing import Any
 
 import aiohttp
 
+from oned.base.errors import PeerError
 from oned.net import tcp
 
 LOOK_SECONDS = 0.025
@@ -46,14 +47,17 @@ class Attempt:
 
     Args:
         is_replaced: returns True if another server is known to lead now.
+        verify: called with the other end's certificate before anything is sent. It may raise.
 
     Attributes:
         is_unsent: the call has not got a connection yet, so nothing has left this server.
         is_abandoned: the call was given up before its timeout.
     """
 
-    def __init__(self, is_replaced: Callable[[], bool]) -> None:
-        """Track a new request. ``is_replaced`` returns True once another server is the leader."""
+    def __init__(
+        self, is_replaced: Callable[[], bool], verify: Callable[[Any], object] | None = None
+    ) -> None:
+        self.verify = verify
         self.is_unsent = False
         self.is_abandoned = False
         self.transport: asyncio.Transport | None = None
@@ -130,6 +134,7 @@ class Connector(aiohttp.TCPConnector):
 
         Raises:
             TimeoutError: the attempt was abandoned while it waited for the connection.
+            PeerError: the attempt's ``verify`` refuses the other end.
         """
         attempt = _current.get()
         if attempt is None:
@@ -139,6 +144,12 @@ class Connector(aiohttp.TCPConnector):
         if attempt.is_abandoned:  # in this very turn of the loop, so it is not cancelled yet
             connection.close()
             raise TimeoutError
+        if attempt.verify is not None and connection.transport is not None:
+            try:
+                attempt.verify(connection.transport.get_extra_info("peercert"))
+            except PeerError:
+                connection.close()
+                raise
         attempt.is_unsent = False
         attempt.transport = connection.transport
         return connection

@@ -8,16 +8,21 @@ import asyncio
 import ssl
 from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager
+from functools import partial
+from typing import Any, NamedTuple
 
 import aiohttp
+from cachetools import TTLCache
 
 from oned.agent.trust import system_context
 from oned.api.attempts import Attempt, Connector
 from oned.api.clients import CLIENT_HEADER
+from oned.base.errors import PeerError
 from oned.model.calls import replies
 from oned.model.calls.failures import Code, Failure, FailureKind, lost, transient
 from oned.model.calls.values import with_warnings
 from oned.net import descriptors
+from oned.net.api_certificates import MEMBER_NAME
 from oned.net.resolver import ServerResolver
 from oned.template import warnings
 from oned.transactions.keyed_semaphores import KeyedSemaphores
@@ -75,6 +80,9 @@ IDLE_SECONDS = 5.0
 It is shorter than the server's keep-alive timeout, so that a reused connection is still open.
 """
 
+_PROXY_SECONDS = 60.0
+"""How long an endpoint that has proved to be a proxy is not asked for a peer certificate."""
+
 _OK = 200
 
 _UNREACHABLE = "Cannot process request, the leader cannot be reached"
@@ -84,15 +92,36 @@ class Unsent(Failure):
     """Another server became the leader before the call was sent, so it may go there instead."""
 
 
+class _Unverified(Failure):
+    """The TLS handshake failed, or the other end is not the member. Nothing was sent."""
+
+
+class Route(NamedTuple):
+    """How to call a member over TLS, with its peer certificate as the proof of who answers.
+
+    Attributes:
+        url: its endpoint, with the scheme https.
+        context: trusts only the zone's CA.
+        verify: raises ``PeerError`` unless a certificate is that member's.
+        may_be_proxy: if no peer certificate is presented, verify the endpoint as a client would.
+    """
+
+    url: str
+    context: ssl.SSLContext
+    verify: Callable[[Any], object]
+    may_be_proxy: bool = False
+
+
 class Forwarder:
     """An HTTP client to the other servers' endpoints.
 
     Args:
         timeout_seconds: for the whole exchange.
-        context: verifies HTTPS endpoints; None uses the system's CAs.
+        context: verifies proxies, and servers of release 0.7; None uses the system's CAs.
 
     Attributes:
         confirmed: returns a host name's addresses that are safe to send sessions to if DNS fails.
+        route: returns how to call the member at an endpoint, or None to call that URL as it is.
     """
 
     def __init__(
@@ -102,7 +131,9 @@ class Forwarder:
         context: ssl.SSLContext | None = None,
     ) -> None:
         self.confirmed: Callable[[str], Collection[str]] = lambda _host: ()
+        self.route: Callable[[str], Route | None] = lambda _endpoint: None
         self._context = context
+        self._proxies: TTLCache[str, None] = TTLCache(16, _PROXY_SECONDS)
         self._timeout = aiohttp.ClientTimeout(
             total=timeout_seconds, connect=min(CONNECT_TIMEOUT_SECONDS, timeout_seconds)
         )
@@ -192,18 +223,28 @@ class Forwarder:
             headers[CONSISTENCY_HEADER] = LINEARIZABLE
         if client:
             headers[CLIENT_HEADER] = client
-        attempt = Attempt(is_replaced)
+        timeout = self._slow_timeout if is_slow else self._timeout
+        post = partial(self._post, writes=writes, data=body, headers=headers, timeout=timeout)
+        route = self.route(endpoint)
+        if route is None or (route.may_be_proxy and endpoint in self._proxies):
+            return await post(endpoint, Attempt(is_replaced))
+        try:
+            attempt = Attempt(is_replaced, route.verify)
+            return await post(route.url, attempt, ssl=route.context, server_hostname=MEMBER_NAME)
+        except _Unverified:
+            if not route.may_be_proxy:
+                raise
+        answer = await post(route.url, Attempt(is_replaced))
+        self._proxies[endpoint] = None
+        return answer
+
+    async def _post(self, url: str, attempt: Attempt, *, writes: bool, **options: Any) -> bytes:
+        """Send one request with aiohttp's ``options``, and return or raise as ``forward`` does."""
         try:
             # aiohttp retries only idempotent HTTP methods, so it never repeats a POST.
             async with (
                 attempt.watched(),
-                self._client().post(
-                    endpoint,
-                    data=body,
-                    headers=headers,
-                    allow_redirects=False,
-                    timeout=self._slow_timeout if is_slow else self._timeout,
-                ) as response,
+                self._client().post(url, allow_redirects=False, **options) as response,
             ):
                 if response.status == _OK:
                     return _with_headers(await response.read(), response)
@@ -212,6 +253,10 @@ class Forwarder:
                         f"Cannot process request, the leader answered HTTP {response.status}"
                     )
                 raise lost(f"the leader answered HTTP {response.status}", writes=writes)
+        except (PeerError, aiohttp.ClientSSLError) as error:
+            raise _Unverified(
+                Code.INTERNAL, _unreachable(error), kind=FailureKind.TRANSIENT
+            ) from None
         except (
             aiohttp.ClientConnectorError,
             aiohttp.ConnectionTimeoutError,
@@ -238,6 +283,8 @@ def _unreachable(error: Exception) -> str:
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
         reason = getattr(error.certificate_error, "verify_message", "it is not trusted")
         return f"{_UNREACHABLE}: its certificate is refused ({reason})"
+    if isinstance(error, PeerError):
+        return f"{_UNREACHABLE}: its certificate is refused ({error})"
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         return f"{_UNREACHABLE}: its name cannot be resolved"
     return _UNREACHABLE

@@ -33,6 +33,7 @@ from oned.model.calls.failures import FailureKind
 from oned.model.calls.replies import failed, failure_headers, headers_of
 from oned.model.calls.values import Fault, FaultCode
 from oned.net.disconnects import Connection
+from oned.net.protocols import Refusal
 from oned.transactions.fair_scheduling import Work, pause
 
 BODY_MAX = 2 * 2**20
@@ -73,9 +74,12 @@ class HttpCalls:
         is_stopping: once it is set, each answer closes its connection.
         set_busy: protects a connection from eviction. ``ApiServer.start`` assigns the listener's
             method.
+        refusal_for: returns the answer to a connection that may no longer use plain HTTP. It is
+            the listener's too.
     """
 
     set_busy: _SetBusy
+    refusal_for: Callable[[object], Refusal | None]
 
     def __init__(self, services: Services, dispatcher: Dispatcher) -> None:
         limits = services.config.xmlrpc
@@ -118,6 +122,9 @@ class HttpCalls:
         Such a request is a short POST without special headers, so it needs none of the checks of
         ``handle``.
         """
+        if refusal := self.refusal_for(connection.handler):
+            connection.refuse(refusal.encode())
+            return
         task = asyncio.current_task()
         turns = self._turns
         assert task is not None

@@ -6,7 +6,7 @@ OneGate, the API for guests, has a port of its own.
 
 import asyncio
 import resource
-from collections.abc import Awaitable, Callable, Hashable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -26,6 +26,7 @@ from oned.api.http_calls import NOT_RUN, TRY_AGAIN, HttpCalls
 from oned.api.metrics import Metrics
 from oned.api.services import Services
 from oned.api.simple_http import SimpleConnection
+from oned.api.transport_rules import TransportRules
 from oned.base.clock_and_rng import SYSTEM, Sources
 from oned.base.errors import StorageError
 from oned.config import Config
@@ -83,7 +84,7 @@ class ApiServer:
         call_channel: carries the calls to and from the other servers: see ``peer_calls``.
 
     Attributes:
-        on_cleartext: called with the sender of each plain HTTP request from another machine.
+        transport: says who may use plain HTTP, and how other servers are called.
         open_when_closed: the paths that are served even before the zone is converted.
     """
 
@@ -104,13 +105,14 @@ class ApiServer:
         self._database = database
         self._config = config
         self.certificates = certificates
-        self.on_cleartext: Callable[[Hashable], None] | None = None
         self._forwarder = forwarder or Forwarder(
             context=certificates.own.client
             if certificates and config.names_api_certificate
             else None
         )
         services = Services(database, config, sources=sources, keys=keys, metrics=metrics)
+        self.transport = TransportRules(services, certificates)
+        self._forwarder.route = self.transport.route
         self._turns = services.turns
         registry = registry or all_methods()
         self._dispatcher = Dispatcher(services, registry, self._forwarder)
@@ -159,7 +161,6 @@ class ApiServer:
                 only logged.
         """
         limits = self._config.xmlrpc
-        tls = self._config.api_tls
         server = web.Server(
             continuing(self._handle),
             request_factory=_request,
@@ -180,9 +181,8 @@ class ApiServer:
             most=min(limits.max_conn, descriptors // 2),
             most_by_address=limits.max_conn_per_address,
             context=None if self.certificates is None else self.certificates.server,
-            allows_plain=self._config.keeps_plain_http,
-            hsts_seconds=tls.hsts_seconds,
-            on_cleartext=self.on_cleartext,
+            refusal=self.transport.refusal,
+            hsts_seconds=self._config.api_tls.hsts_seconds,
             rejected=self._rejected,
             until_due=self._turns.until_due,
             front=partial(
@@ -194,17 +194,15 @@ class ApiServer:
             ),
         )
         self._calls.set_busy = self._listener.set_busy
+        self._calls.refusal_for = self._listener.refusal_for
         await self._listener.start()
         await self._onegate.start()
         await self._listener.share(wanted=not self._database.is_removed)
         if self.certificates is not None:
             self.certificates.start()
-        _log.info(
-            "listening for calls",
-            address=self._config.listen_address,
-            port=self.port,
-            scheme="http and https" if self._config.keeps_plain_http else self._config.api_scheme,
-        )
+            if not self.certificates.exist:
+                _log.warning("without a certificate, only this machine is served: run 'oned setup'")
+        _log.info("listening for calls", address=self._config.listen_address, port=self.port)
 
     async def follow_membership(self) -> None:
         """Close SHARED_PORT if this server was removed from its zone, and otherwise open it.
@@ -273,6 +271,12 @@ class ApiServer:
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         """Answer a call, or pass another request on by the first segment of its path."""
+        if refusal := self._calls.refusal_for(request.protocol):
+            refused = web.Response(
+                status=400, reason=refusal.reason, text=refusal.text, headers=NOT_RUN
+            )
+            refused.force_close()
+            return refused
         if request.path == PATH:
             return await self._calls.handle(request)
         route = self._routes.get("/" + request.path[1:].partition("/")[0])

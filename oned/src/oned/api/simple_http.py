@@ -247,6 +247,11 @@ class SimpleConnection(asyncio.Protocol):
         """Send the XML ``answer`` as a complete HTTP response, without waiting for the client."""
         self._write(self.handler.with_hsts(whole(answer, stays_open=self.stays_open)))
 
+    def refuse(self, response: bytes) -> None:
+        """Send an encoded HTTP response, which is the connection's last."""
+        self._write(response)
+        self.stays_open = False
+
     async def prepare(self) -> None:
         """Send the headers of a chunked response."""
         self._is_streaming = True

@@ -2,7 +2,7 @@
 
 They come from ONE_CERT_DIR, which may also hold keys and other files. Without that variable, an
 endpoint is verified with the CAs that ``onezone connect`` has saved for it, and with no others.
-Failing that, the system's CAs count, and on a server those of its own API_TLS.
+Failing that, the system's CAs count, and on a server those of its zone and its API_TLS.
 """
 
 import os
@@ -16,10 +16,10 @@ lazy import ipaddress
 
 from oned.base import textfiles
 from oned.base.errors import OnedError
-from oned.cli.credentials import config_path, has_local_tls, places
+from oned.cli.credentials import config_path, places
 lazy from oned.agent.pem import certificate_fault
 lazy from oned.cli.settings import server_variables
-lazy from oned.config import load_config
+lazy from oned.config import Config, load_config
 
 _SUFFIXES = (".cer", ".cert", ".crt", ".der", ".pem")
 
@@ -53,15 +53,20 @@ def context_for(environ: Mapping[str, str], endpoint: str) -> ssl.SSLContext | N
     """
     if path := saved(environ, endpoint):
         return context_from(path)
-    if saved_name(endpoint) and has_local_tls(environ):
-        path = config_path(environ).absolute()
+    if saved_name(endpoint) and os.access(path := config_path(environ).absolute(), os.R_OK):
         with suppress(OnedError, OSError):  # The handshake then reports an unknown CA.
-            tls = load_config(path, server_variables(path)).api_tls
-            if tls and tls.authority:
-                context = context_from(tls.authority)
-                context.load_default_certs()
-                return context
+            return of_server(load_config(path, server_variables(path)))
     return None
+
+
+def of_server(config: Config) -> ssl.SSLContext:
+    """Return a context with the system's CAs, and those of the zone and API_TLS that are usable."""
+    context = context_of("")
+    context.load_default_certs()
+    for path in filter(None, (config.api_tls.authority, config.peer.directory / "ca.crt")):
+        with suppress(OSError):
+            _load(context, path.read_bytes())
+    return context
 
 
 def context_from(path: Path) -> ssl.SSLContext:

@@ -2,10 +2,14 @@
 
 Values keep their Python type in both directions: ``int`` is i4, ``bool`` is boolean, and ``str`` is
 string. Each call opens its own connection, because a command makes only a few.
+
+Before a login goes to another machine in plain HTTP, a request without one asks whether that is
+served. If not, the client uses HTTPS on the same port.
 """
 
 import contextlib
 import http.client
+import os
 import re
 import socket
 import ssl
@@ -14,7 +18,7 @@ import xmlrpc.client
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -24,6 +28,8 @@ lazy import hashlib
 lazy import json
 
 from oned.base import own_names
+from oned.base.addresses import is_loopback
+from oned.base.constants import AUTHORITIES_PATH
 from oned.base.errors import OnedError
 from oned.cli import authorities
 from oned.cli.credentials import POD_AUTHORITIES, pod_endpoint
@@ -169,9 +175,41 @@ class Client:
         return f"Client({self.endpoint!r})"
 
     def at(self, endpoint: str, *, timeout_seconds: float) -> Client:
-        """Return a client for the same user at another endpoint of the zone, with the same CAs."""
+        """Return a client for the same user at another endpoint of the zone.
+
+        It has the same CAs, or if this client has none, those that are known for that endpoint.
+        """
         origin = self.origin if endpoint == self.endpoint else self
-        return Client(endpoint, self.session, timeout_seconds, self.context, origin)
+        context = self.context or _known_tls(os.environ, endpoint)
+        return Client(endpoint, self.session, timeout_seconds, context, origin)
+
+    def demands_tls(self) -> bool:
+        """Ask, without a login, whether the endpoint refuses plain HTTP from this machine.
+
+        Raises:
+            UnreachableError: it does not answer.
+            ClientError: the URL is invalid, or the server refuses it but has no certificate.
+        """
+        try:
+            with replace(self, session="").answer("GET", AUTHORITIES_PATH, None, {}) as response:
+                status, reason = response.status, response.reason
+        except NoAnswerError as error:
+            raise UnreachableError(str(error)) from error
+        if status != http.client.BAD_REQUEST or "HTTPS" not in reason:
+            return False
+        if "only HTTPS" not in reason:
+            raise ClientError(f"{self.endpoint} answered {status} {reason}")
+        return True
+
+    def secured(self) -> Client:
+        """Return this client, or one with HTTPS if another machine refuses its plain HTTP.
+
+        Raises:
+            ClientError: see ``demands_tls``.
+        """
+        if self.session and (secure := _as_https(self.endpoint)) and _demands_tls(self):
+            return replace(self, endpoint=secure)
+        return self
 
     def call(self, method: str, *parameters: str | int | bool) -> Any:
         """Call ``method`` with the session string and ``parameters``, and return its result.
@@ -283,9 +321,7 @@ class Client:
             if notes := response.headers.get_all("Warning"):
                 _print_warnings(notes)
         if status != http.client.OK:
-            advice = (
-                f". Use https://, or run {self._connect_command()}" if "HTTPS" in reason else ""
-            )
+            advice = f". Run {self._connect_command()}" if "only HTTPS" in reason else ""
             raise ClientError(
                 f"{self.endpoint} answered {status} {reason}{advice}", kind=kind_of_status(response)
             )
@@ -310,14 +346,14 @@ class Client:
             NoAnswerError: the connection broke or timed out, so the request may have arrived.
             ClientError: the URL is invalid, the TLS handshake failed, or the answer is not HTTP.
         """
-        connection, own_path, context = self._connection()
+        connection, own_path, context = self.secured()._connection()  # noqa: SLF001
         with contextlib.closing(connection):
             try:
                 self._connect(connection, context)
             except ssl.SSLError as error:
                 is_cut_off = isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError)
                 kind = FailureKind.TRANSIENT if is_cut_off else FailureKind.REFUSED
-                text = f"No TLS with {self.endpoint}: {_reason(error)}"
+                text = f"No TLS with {self.secured().endpoint}: {_reason(error)}"
                 if getattr(error, "verify_code", None) in _UNKNOWN_CA_CODES:
                     raise UntrustedError(
                         f"{text}. Its CA is unknown here, or was replaced. Run"
@@ -417,7 +453,7 @@ class Client:
             host = ""
         if not host or url.scheme not in {"http", "https"} or re.search("[^!-~]", host + url.path):
             raise ClientError(
-                f'The endpoint "{self.endpoint}" is no URL such as http://192.0.2.1:2633/RPC2'
+                f'The endpoint "{self.endpoint}" is no URL such as https://192.0.2.1:2633/RPC2'
             )
         path = url.path or "/RPC2"
         if url.scheme == "https":
@@ -427,6 +463,20 @@ class Client:
             )
             return secure, path, context
         return http.client.HTTPConnection(host, port, timeout=self.timeout_seconds), path, None
+
+
+_demands_tls = lru_cache(maxsize=16)(Client.demands_tls)
+
+
+def _as_https(endpoint: str) -> str:
+    """Return an http URL beyond loopback with https on the same port; "" for any other text."""
+    with suppress(ValueError):
+        url = urlsplit(endpoint.strip())
+        if url.scheme == "http" and url.hostname and not is_loopback(url.hostname):
+            return url._replace(
+                scheme="https", netloc=url.netloc + ("" if url.port else ":80")
+            ).geturl()
+    return ""
 
 
 def _get_json(client: Client, path: str) -> Any:
@@ -500,7 +550,11 @@ def client_from_environment(environ: Mapping[str, str], endpoint: str, session: 
 
 
 def _known_tls(environ: Mapping[str, str], endpoint: str) -> ssl.SSLContext | None:
-    """Return ``authorities.context_for``, or raise ``ClientError`` if the saved CA is unusable."""
+    """Return ``authorities.context_for``, or raise ``ClientError`` if the saved CA is unusable.
+
+    An http URL beyond loopback gets the CAs that it would need for HTTPS.
+    """
+    endpoint = _as_https(endpoint) or endpoint
     try:
         return authorities.context_for(environ, endpoint)
     except OSError as error:

@@ -79,7 +79,7 @@ class Environment:
 def load_environment(config: Config, environ: Mapping[str, str] | None = None) -> Environment:
     """Return this server's identity and paths from ``environ``, by default ``os.environ``.
 
-    An empty variable counts as absent. ``config`` provides the scheme and ports of default
+    An empty variable counts as absent. ``config`` provides the ports of default
     addresses.
 
     Raises:
@@ -92,7 +92,7 @@ def load_environment(config: Config, environ: Mapping[str, str] | None = None) -
         variables,
         "ONED_SERVER_ENDPOINT",
         kinds.Endpoint(),
-        default=f"{config.api_scheme}://{name}:{config.port}/RPC2",
+        default=f"https://{name}:{config.port}/RPC2",
     )
     location = variables.get("ONE_LOCATION")
     default_var = Path(location) / "var" if location else DEFAULT_VAR
@@ -107,7 +107,7 @@ def load_environment(config: Config, environ: Mapping[str, str] | None = None) -
             variables,
             "ONED_ZONE_ENDPOINT",
             kinds.Endpoint(),
-            default=f"{config.api_scheme}://localhost:{config.port}/RPC2",
+            default=f"http://localhost:{config.port}/RPC2",
         ),
         bootstrap=_server_name(variables, "ONED_BOOTSTRAP"),
         auth_file=Path(variables.get("ONE_AUTH", var / ".one" / "one_auth")),

@@ -9,6 +9,7 @@ from datetime import datetime
 from typing import Any
 from urllib.parse import urlsplit
 
+from oned.base.addresses import is_loopback
 from oned.fitness import problems
 from oned.fitness.impairments import Finding, Severity, listed
 from oned.fitness.reports import FRESH_SECONDS
@@ -158,18 +159,22 @@ def of_activation(phase: str, advice: str, zone_id: int, *, is_standby: bool) ->
     yield problems.INACTIVE.found(text, severity=severity, remedy=remedy)
 
 
-def of_endpoint(zone_id: int, endpoint: str, servers: Iterable[str]) -> Iterator[Finding]:
-    """Yield a finding if the zone's ``endpoint`` names HTTP on a port that demands HTTPS.
+def is_refused(endpoint: str, servers: Iterable[str]) -> bool:
+    """Whether ``endpoint`` names plain HTTP beyond loopback, on a port that demands HTTPS.
 
     ``servers`` are the endpoint URLs of the zone's servers.
     """
     with suppress(ValueError):
         own, *others = map(urlsplit, (endpoint, *servers))
-        if own.scheme == "http" and ("https", own.port) in [
-            (url.scheme, url.port) for url in others
-        ]:
-            public = f"http://{own.netloc.rpartition('@')[2]}{own.path}"
-            text = f"The zone's ENDPOINT is {public}, but its servers serve only HTTPS"
-            yield problems.ENDPOINT.found(
-                text, remedy=f"Change it with 'onezone update {zone_id}'."
-            )
+        if own.scheme == "http" and not is_loopback(own.hostname or ""):
+            return ("https", own.port) in [(url.scheme, url.port) for url in others]
+    return False
+
+
+def of_endpoint(zone_id: int, endpoint: str, servers: Iterable[str]) -> Iterator[Finding]:
+    """Yield a finding if the zone's ``endpoint`` is refused by its ``servers``."""
+    if is_refused(endpoint, servers):
+        url = urlsplit(endpoint)
+        public = f"http://{url.netloc.rpartition('@')[2]}{url.path}"
+        text = f"The zone's ENDPOINT is {public}, but its servers serve only HTTPS"
+        yield problems.ENDPOINT.found(text, remedy=f"Change it with 'onezone update {zone_id}'.")

@@ -24,6 +24,7 @@ class ApiCertificates:
     Args:
         config: oned.conf.
         peer: this member's peer certificate; None on a solo server.
+        zone_uuid: the zone that it names.
 
     Attributes:
         own: the certificate of API_TLS, which may not be there yet.
@@ -34,9 +35,12 @@ class ApiCertificates:
         PeerError: see ``load_own``.
     """
 
-    def __init__(self, config: Config, peer: tls.Certificates | None = None) -> None:
+    def __init__(
+        self, config: Config, peer: tls.Certificates | None = None, zone_uuid: str = ""
+    ) -> None:
         self.own = load_own(config)
         self.peer = peer
+        self.zone_uuid = zone_uuid
         self.public: Callable[[str], ssl.SSLContext | None] = lambda _name: None
         self.server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.server.minimum_version = ssl.TLSVersion.TLSv1_2

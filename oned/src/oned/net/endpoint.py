@@ -26,7 +26,7 @@ def located(environment: Environment, config: Config, registered: str = "") -> E
     endpoint = registered
     if not is_own(urlsplit(registered).hostname or ""):
         host = _own_host(environment.server_name, config.listen_address)
-        endpoint = f"{config.api_scheme}://{host}:{config.port}/RPC2"
+        endpoint = f"https://{host}:{config.port}/RPC2"
     peer = environment.server_peer
     if peer == peer_address(environment.server_endpoint, config):
         peer = peer_address(endpoint, config)

@@ -88,9 +88,9 @@ class Listener:
         most: the limit of open connections.
         most_by_address: the limit per client address.
         context: enables TLS.
-        allows_plain: serve connections without TLS as well.
+        refusal: returns the answer to plain HTTP from another machine's address, or None to serve
+            it. This machine is always served.
         hsts_seconds: the max-age of Strict-Transport-Security over TLS; 0 for no such header.
-        on_cleartext: called with the sender of each request without TLS from another machine.
         rejected: see ``Rejected``.
         until_due: awaited with the client's address before the handshake, to throttle it.
         front: returns the protocol that gets a new connection instead of the server's. It must
@@ -108,9 +108,8 @@ class Listener:
         most: int,
         most_by_address: int,
         context: ssl.SSLContext | None = None,
-        allows_plain: bool = False,
+        refusal: Callable[[str], protocols.Refusal | None] = lambda _address: None,
         hsts_seconds: int = 0,
-        on_cleartext: Callable[[Hashable], None] | None = None,
         rejected: Rejected | None = None,
         until_due: Callable[[Hashable], Awaitable[None]] | None = None,
         front: Callable[[Handler], asyncio.Protocol] | None = None,
@@ -123,9 +122,8 @@ class Listener:
         self._most = most
         self._most_by_address = min(most, most_by_address)
         self._context = context
-        self._allows_plain = allows_plain
+        self._refusal = refusal
         self._hsts_seconds = hsts_seconds
-        self._on_cleartext = on_cleartext
         self._rejected = rejected
         self._until_due = until_due
         self._front = front
@@ -260,18 +258,23 @@ class Listener:
         """Whether any connection is open, including those in their TLS handshake."""
         return self._total > 0
 
-    def set_busy(self, protocol: object, *, is_busy: bool) -> None:
-        """Mark a connection as busy with a request, or as idle. Only idle ones are evicted.
+    def refusal_for(self, protocol: object) -> protocols.Refusal | None:
+        """Return the answer to a further request on a connection, or None to serve it.
 
-        A request without TLS from another machine is also reported to ``on_cleartext``.
+        Plain HTTP may have ended since the connection was opened.
         """
+        connection = self._by_protocol.get(protocol)
+        if connection is None or not connection.is_exposed or connection.address is None:
+            return None
+        return self._refusal(str(connection.address))
+
+    def set_busy(self, protocol: object, *, is_busy: bool) -> None:
+        """Mark a connection as busy with a request, or as idle. Only idle ones are evicted."""
         connection = self._by_protocol.get(protocol)
         if connection is None or connection.address is None:
             return
         if is_busy:
             self._mark_busy(connection)
-            if connection.is_exposed and self._on_cleartext is not None:
-                self._on_cleartext(connection.address)
         else:
             self._mark_idle(connection)
 
@@ -354,10 +357,12 @@ class Listener:
         return True
 
     def _refuse(self, accepted: socket.socket) -> None:
-        """Close a new connection, after sending status 503 unless the port has TLS."""
+        """Close a new connection, after sending status 503 unless the client seems to use TLS."""
         with suppress(OSError):
             accepted.setblocking(False)
-            if self._context is None:
+            if (is_tls := protocols.peek(accepted)) is None:
+                is_tls = self._context is not None and protocols.is_remote(accepted)
+            if not is_tls:
                 accepted.send(_REFUSAL)
                 accepted.shutdown(socket.SHUT_WR)
         accepted.close()
@@ -366,7 +371,7 @@ class Listener:
         """Hand a connection to the HTTP server, after the TLS handshake if there is one.
 
         A throttled client waits first. The connection is closed if the handshake fails, or if the
-        client sends plain HTTP to a port that requires TLS.
+        client may not use plain HTTP.
         """
         handler: Handler | None = None
 
@@ -387,10 +392,10 @@ class Listener:
                 await self._until_due(connection.address)
             if context is not None and not await protocols.begins_tls(accepted):
                 context = None
-                if not self._allows_plain:
-                    await protocols.demand_tls(accepted)
+                connection.is_exposed = protocols.is_remote(accepted)
+                if connection.is_exposed and (refusal := self._refusal(str(connection.address))):
+                    await protocols.refuse(accepted, refusal)
                     raise ConnectionAbortedError
-            connection.is_exposed = context is None and protocols.is_remote(accepted)
             timeout = None if context is None else HANDSHAKE_SECONDS
             connection.transport, _ = await loop.connect_accepted_socket(
                 protocol, accepted, ssl=context, ssl_handshake_timeout=timeout

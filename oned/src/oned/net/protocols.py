@@ -4,6 +4,7 @@ import asyncio
 import re
 import socket
 from contextlib import suppress
+from typing import NamedTuple
 
 FIRST_BYTE_SECONDS = 10.0
 """How long a new connection may be silent."""
@@ -12,20 +13,55 @@ _DRAIN_SECONDS = 1.0
 _DRAIN_READS = 64
 _HANDSHAKE = b"\x16"
 _HEAD_BYTES = 8192
-_ADVICE = (
-    b"Use a URL that begins with https://\n"
-    b"To set up the CLI, run: onezone connect ADDRESS --fingerprint SHA256\n"
-)
-_DEMAND = (
-    # XML-RPC clients show the status line, and not the body.
-    b"HTTP/1.1 400 This port serves only HTTPS\r\n"
-    b"Content-Type: text/plain\r\nContent-Length: %d\r\n"
-    b"X-One-Not-Run: 1\r\nConnection: close\r\n\r\n%b"
-) % (len(_ADVICE), _ADVICE)
 _REDIRECT = (
     b"HTTP/1.1 307 This port serves only HTTPS\r\nLocation: https://%b%b\r\nContent-Length: 0\r\n"
     b"X-One-Not-Run: 1\r\nConnection: close\r\n\r\n"
 )
+
+
+class Refusal(NamedTuple):
+    """Status 400 for a plain request. XML-RPC clients show its ``reason``, and not its ``text``."""
+
+    reason: str
+    text: str
+
+    def encode(self) -> bytes:
+        """Return the whole response, which ends the connection."""
+        return (
+            f"HTTP/1.1 400 {self.reason}\r\nContent-Type: text/plain\r\n"
+            f"Content-Length: {len(self.text)}\r\nX-One-Not-Run: 1\r\nConnection: close\r\n\r\n"
+            f"{self.text}"
+        ).encode()
+
+
+USE_HTTPS = Refusal(
+    "This port serves only HTTPS to other machines: use https:// and trust the zone's CA",
+    "Use a URL that begins with https://\n"
+    "To get the zone's CA and the settings for each client, run:\n"
+    "  onezone connect ADDRESS --fingerprint SHA256\n"
+    "A proxy that ends TLS must be in TLS_PROXIES of oned.conf, or in spec.tls.proxies.\n",
+)
+NO_CERTIFICATE = Refusal(
+    "Other machines need HTTPS, and this server has no certificate: run 'oned setup' on it",
+    "Run 'oned setup' on the server, and then use a URL that begins with https://\n",
+)
+
+
+def peek(connection: socket.socket) -> bool | None:
+    """Return whether the first byte starts a TLS handshake, or None if it has not arrived.
+
+    The byte stays unread. The socket must not block.
+
+    Raises:
+        OSError: the client has closed the connection.
+    """
+    try:
+        first = connection.recv(1, socket.MSG_PEEK)
+    except BlockingIOError:
+        return None
+    if not first:
+        raise ConnectionAbortedError
+    return first == _HANDSHAKE
 
 
 async def begins_tls(connection: socket.socket) -> bool:
@@ -34,6 +70,8 @@ async def begins_tls(connection: socket.socket) -> bool:
     Raises:
         OSError: the client has closed the connection, or stays silent.
     """
+    if (is_tls := peek(connection)) is not None:
+        return is_tls
     loop = asyncio.get_running_loop()
     is_readable = asyncio.Event()
     descriptor = connection.fileno()
@@ -43,12 +81,10 @@ async def begins_tls(connection: socket.socket) -> bool:
             await is_readable.wait()
     finally:
         loop.remove_reader(descriptor)
-    if not (first := connection.recv(1, socket.MSG_PEEK)):
-        raise ConnectionAbortedError
-    return first == _HANDSHAKE
+    return bool(peek(connection))
 
 
-def _refusal(head: bytes) -> bytes:
+def _response(head: bytes, refusal: Refusal) -> bytes:
     """Return the response to a plain request that begins with ``head``.
 
     Only a browser that opens a page is redirected. A program that followed a redirect would keep
@@ -58,17 +94,18 @@ def _refusal(head: bytes) -> bytes:
     host = re.search(rb"(?im)^Host: *([][a-z0-9_.:-]+)\r$", head)
     is_browser = re.search(rb"(?im)^Accept: *text/html", head)
     is_relayed = re.search(rb"(?im)^(Authorization|Forwarded|Via|X-Forwarded-[a-z]+):", head)
-    if page and host and is_browser and not is_relayed and b":" in host[1].rpartition(b"]")[2]:
+    is_direct = is_browser and not is_relayed and refusal is USE_HTTPS
+    if page and host and is_direct and b":" in host[1].rpartition(b"]")[2]:
         return _REDIRECT % (host[1], page[1])
-    return _DEMAND
+    return refusal.encode()
 
 
-async def demand_tls(connection: socket.socket) -> None:
-    """Send a plain HTTP client a response that asks for HTTPS, and discard its request.
+async def refuse(connection: socket.socket, refusal: Refusal) -> None:
+    """Send a plain HTTP client the ``refusal``, and discard its request.
 
     Call this after ``begins_tls``, which has waited for the request's first bytes.
     """
-    connection.send(_refusal(connection.recv(_HEAD_BYTES)))
+    connection.send(_response(connection.recv(_HEAD_BYTES), refusal))
     connection.shutdown(socket.SHUT_WR)
     # Closing a socket with unread data resets the connection, which would discard the answer.
     with suppress(TimeoutError):

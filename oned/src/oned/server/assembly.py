@@ -232,7 +232,11 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
     )
     archiver = Archiver(node, config.archive, Keyring.of(config.path))
     ArchiveMetrics(metrics.registry, archiver.report)
-    api_certificates = ApiCertificates(config, peers.certificates if peers else None)
+    api_certificates = (
+        ApiCertificates(config, peers.certificates, peers.zone_uuid)
+        if peers
+        else ApiCertificates(config)
+    )
     certificates = list(filter(None, (api_certificates.peer, api_certificates.own)))
 
     def report() -> dict[str, object]:

@@ -34,6 +34,9 @@ _ANONYMOUS_CALL = xmlrpc.client.dumps(("",), "one.zone.raftstatus")
 _REFUSED_LOGIN = b"be authenticated, aborting call"
 """Part of OpenNebula's answer to that call. Only a server with a zone looks up the user."""
 
+_REFUSED_PROTOCOL = b"a URL that begins with https://"
+"""Part of every release's refusal of plain HTTP."""
+
 
 async def answer(
     node: Node, _request: web.BaseRequest, *, archive: ArchiveSettings | None = None
@@ -76,7 +79,9 @@ async def _ask_once(endpoint: str) -> Answer | None:
 
     A live original may not give that answer, as behind a proxy that passes only XML-RPC on. So an
     endpoint that refuses an anonymous call as a zone does counts as alive, with no known history.
+    So does one that refuses plain HTTP, as it may since the backup, unless it answers over HTTPS.
     """
+    reply = None
     with suppress(aiohttp.ClientError, OSError, ValueError):
         # A copy need not have the original's CA, and a false answer only keeps it inactive.
         connector = aiohttp.TCPConnector(ssl=False)
@@ -85,12 +90,16 @@ async def _ask_once(endpoint: str) -> Answer | None:
             aiohttp.ClientSession(connector=connector) as session,
         ):
             url = URL(endpoint).with_user(None)
-            with suppress(msgspec.MsgspecError):
+            body = await _body(session, "GET", url.with_path(PATH))
+            if url.scheme == "http" and _REFUSED_PROTOCOL in body:
+                reply = Answer(history=None, has_leader=True)
+                url = url.with_port(url.port).with_scheme("https")
                 body = await _body(session, "GET", url.with_path(PATH))
+            with suppress(msgspec.MsgspecError):
                 return msgspec.json.decode(body, type=Answer)
             if _REFUSED_LOGIN in await _body(session, "POST", url, _ANONYMOUS_CALL):
                 return Answer(history=None, has_leader=True)
-    return None
+    return reply
 
 
 async def _body(

@@ -57,7 +57,7 @@ def test_a_first_server_gets_the_profile_once(text):
     written = settings.for_first_server(text, PATH, FLOATING, ["a.example"], needs_ipv6=True)
     config = parse_config(written, path=PATH)
     assert config.slips == ()
-    assert (config.api_scheme, config.api_tls.names) == ("https", ("a.example",))
+    assert config.api_tls.names == ("a.example",)
     assert config.federation.server_id == "AUTO"
     assert config.retention.done_vm_days == profile.RETENTION["DONE_VM_DAYS"]
     assert config.follower_hook.arguments == "follower eno1 192.0.2.10/25"

@@ -2,33 +2,25 @@
 
 import pytest
 
-from oned.config import Config
-from oned.config.settings import ApiTlsSettings
+from oned.config import parse_config
 from oned.model.zones import with_scheme
 from oned.server.probes.scheme import wanted
 
-ONLY, BOTH = ApiTlsSettings(), ApiTlsSettings(allows_http=True)
-
 
 @pytest.mark.parametrize(
-    ("endpoint", "settings", "is_own_host", "scheme"),
+    ("endpoint", "settings", "scheme"),
     [
-        ("http://front:2633/RPC2", {"api_tls": ONLY}, False, "https"),
-        ("http://nat:12633/RPC2", {"api_tls": ONLY}, False, "https"),
-        ("https://front:2633/RPC2", {"api_tls": BOTH}, False, "http"),
-        ("https://front:2633/RPC2", {}, True, "http"),
-        # Proxies that end TLS: on another port, another machine, or another address of this one.
-        ("https://front/RPC2", {"api_tls": BOTH}, True, ""),
-        ("https://front/RPC2", {}, True, ""),
-        ("https://proxy:2633/RPC2", {}, False, ""),
-        ("https://front:2633/RPC2", {"listen_address": "127.0.0.1"}, True, ""),
-        ("", {}, False, ""),
+        ("http://front:2633/RPC2", "", "https"),
+        ("http://nat:12633/RPC2", "", "https"),
+        ("http://front:2633/RPC2", "TLS_PROXIES = 192.0.2.1", "https"),
+        ("http://proxy:8080/RPC2", "TLS_PROXIES = 192.0.2.1", ""),
+        ("http://localhost:2633/RPC2", "", ""),
+        ("http://[::1]:2633/RPC2", "", ""),
+        ("", "", ""),
     ],
 )
-def test_an_endpoint_follows_the_port_unless_a_proxy_may_serve_it(
-    endpoint, settings, is_own_host, scheme
-):
-    assert wanted(endpoint, Config(**settings), is_own_host=is_own_host) == scheme
+def test_an_endpoint_becomes_https_where_plain_http_is_refused(endpoint, settings, scheme):
+    assert wanted(endpoint, parse_config(settings)) == scheme
 
 
 def test_another_scheme_keeps_the_port():

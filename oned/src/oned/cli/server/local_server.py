@@ -95,9 +95,14 @@ class LocalServer:
     config: Config
 
     @property
+    def scheme(self) -> str:
+        """The scheme of its URLs: "https" if it was made with ``--tls``. It serves both."""
+        return "http" if self.config.keeps_plain_http else "https"
+
+    @property
     def endpoint(self) -> str:
         """The server's XML-RPC URL."""
-        return f"{self.config.api_scheme}://{ADDRESS}:{self.config.port}/RPC2"
+        return f"{self.scheme}://{ADDRESS}:{self.config.port}/RPC2"
 
     @property
     def shared_endpoint(self) -> str:
@@ -105,7 +110,7 @@ class LocalServer:
         own.
         """
         port = self.config.shared_port or self.config.port
-        return f"{self.config.api_scheme}://{ADDRESS}:{port}/RPC2"
+        return f"{self.scheme}://{ADDRESS}:{port}/RPC2"
 
     @property
     def peer_endpoint(self) -> str:

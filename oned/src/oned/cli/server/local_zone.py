@@ -112,7 +112,7 @@ class LocalZone:
 
     @property
     def trusted(self) -> Path:
-        """The directory with the CA that clients trust, if the zone serves HTTPS."""
+        """The directory with the CA that clients trust for HTTPS."""
         return self.directory / "trusted"
 
     def client(self, endpoint: str) -> Client:
@@ -217,11 +217,9 @@ class LocalZone:
                 election_timeout_ms=election_timeout_ms,
                 tls=tls,
             )
-        if any(server.config.names_api_certificate for server in self.servers.values()):
-            self.trusted.mkdir(exist_ok=True)
-            certificate = self.trusted / pki.AUTHORITY_CERTIFICATE
-            if not certificate.exists():
-                certificate.write_bytes(authority.certificate_pem)
+        self.trusted.mkdir(exist_ok=True)
+        if not (certificate := self.trusted / pki.AUTHORITY_CERTIFICATE).exists():
+            certificate.write_bytes(authority.certificate_pem)
 
     # Processes
 

@@ -587,7 +587,7 @@ _directory_option = click.option(
     metavar="MS",
     help="Raft timer of new servers, instead of the default",
 )
-@click.option("--tls", is_flag=True, help="Serve the API over HTTPS on new servers")
+@click.option("--tls", is_flag=True, help="Give new servers https:// endpoints")
 def zone_up(
     *,
     directory: Path,

@@ -18,7 +18,7 @@ lazy from oned.cli.toolkit.session import Session
 def usual_client(endpoint: str | None, session: str) -> Client:
     """Return a client for ``endpoint``, or else for the front-end that the environment names.
 
-    If nothing names one, that is this machine's server, with HTTPS if its oned.conf asks for it.
+    If nothing names one, that is this machine's server.
     """
     url = find_endpoint(os.environ, endpoint=endpoint)
     client = client_from_environment(os.environ, url, session)

@@ -7,6 +7,7 @@ The client or session of those other commands is called ``usual`` here.
 import json
 import os
 import urllib.request
+from contextlib import suppress
 from dataclasses import replace
 from http.client import HTTPException
 from pathlib import Path
@@ -77,7 +78,8 @@ def client_for(usual: Client, config_path: Path) -> Client:
 def with_tls(usual: Client) -> Client:
     """Return a client for the local server if it has API_TLS on the default port.
 
-    Otherwise, or if its settings or its CA cannot be loaded, return ``usual``.
+    It may run release 0.7, which then demands TLS. Without API_TLS, or if its settings or its CA
+    cannot be loaded, return ``usual``.
     """
     try:
         config = load_config(default_path().absolute(), server_variables(default_path()))
@@ -120,12 +122,13 @@ def _zone_at(client: Client) -> int | None:
 def _local(usual: Client, config: Config) -> Client:
     """Return a client for this machine's server, with the login and timeout of ``usual``.
 
-    If API_TLS names no CA, the TLS context of ``usual`` is reused, and changed to skip the host
-    name check. A saved CA is not: it is trusted only for its own endpoint.
+    If it demands TLS and names no CA, the TLS context of ``usual`` is reused, and changed to skip
+    the host name check. A saved CA is not: it is trusted only for its own endpoint.
     """
     local = local_client(config, usual.session)
     is_saved = not os.environ.get("ONE_CERT_DIR") and authorities.saved(os.environ, usual.endpoint)
-    if config.api_tls and not config.api_tls.authority and usual.context and not is_saved:
+    is_tls = local.endpoint.startswith("https:")
+    if is_tls and not config.api_tls.authority and usual.context and not is_saved:
         usual.context.check_hostname = False  # as in ``local_client``, but with the user's CAs
         local = replace(local, context=usual.context)
     return replace(local, timeout_seconds=usual.timeout_seconds)
@@ -153,14 +156,15 @@ def local_status(admin: AdminSettings, *, seconds: float = 5) -> dict[str, Any]:
 
 
 def local_client(config: Config, session: str) -> Client:
-    """Return a client for the server on this machine."""
-    scheme = config.api_scheme
-    context = None
-    if (tls := config.api_tls) is not None:
-        if tls.allows_http and "api" in local_status(config.admin).get("certificates", ()):
-            scheme = "https"  # it may have started before oned.conf allowed HTTP
-        if scheme == "https":
-            context = client_context(tls.authority)
-            context.check_hostname = False  # the certificate need not name localhost
+    """Return a client for the server on this machine, which needs no TLS.
+
+    Only a server of release 0.7 may refuse plain HTTP from its own machine. It gets HTTPS.
+    """
     place = f"{_host(config.listen_address)}:{config.port}"
-    return Client(f"{scheme}://{place}/RPC2", session, context=context)
+    plain = Client(f"http://{place}/RPC2", session, context=authorities.of_server(config))
+    with suppress(ClientError):  # The call reports it.
+        if config.names_api_certificate and plain.demands_tls():
+            context = client_context(config.api_tls.authority)
+            context.check_hostname = False  # the certificate need not name localhost
+            return Client(f"https://{place}/RPC2", session, context=context)
+    return plain

@@ -21,7 +21,7 @@ class Servers:
     def __init__(self, session: Session, say: Callable[[str], None]) -> None:
         """Fetch the endpoints of the zone's other servers. ``say`` will report each retry.
 
-        Endpoints with another URL scheme than the session's are skipped. If the list cannot be
+        A session with HTTPS skips the endpoints with plain HTTP. If the list cannot be
         fetched, or does not show which zone has the session's endpoint, only that is used.
         """
         self._say = say
@@ -35,7 +35,7 @@ class Servers:
                 own.at(endpoint.text, timeout_seconds=own.timeout_seconds)
                 for endpoint in endpoints
                 if endpoint.text and endpoint.text != own.endpoint
-                if urlsplit(endpoint.text).scheme == urlsplit(own.endpoint).scheme
+                if urlsplit(endpoint.text).scheme in ("https", urlsplit(own.endpoint).scheme)
             )
 
     def retry[T](self, request: Callable[[Session], T], *, deadline: float | None = None) -> T:

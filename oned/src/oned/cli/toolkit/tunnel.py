@@ -49,6 +49,7 @@ async def connect(client: Client, path: str) -> AsyncIterator[Socket]:
 
 async def _open(http: aiohttp.ClientSession, client: Client, path: str) -> Socket:
     """Open a WebSocket. Either the server's own certificate or the public one may verify it."""
+    client = await asyncio.to_thread(client.secured)
     token = base64.b64encode(client.session.encode()).decode()
     url = URL(urljoin(client.endpoint.strip(), path))
     ask = partial(

@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from oned.base.constants import SERVER_NAME
 from oned.base.errors import TemplateError
+from oned.fitness.conditions import is_refused
 from oned.model import zones
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create
@@ -202,17 +203,23 @@ def _register_again(call: Call, zone: Zone, attributes: Mapping[str, str]) -> No
 def set_schemes(call: Call, schemes: Mapping[str, str]) -> None:
     """Change the URL scheme of servers' endpoints, in the zone's row and the Raft configuration.
 
-    ``schemes`` maps a server's name to its new scheme, such as "https".
+    ``schemes`` maps a server's name to its new scheme, such as "https". The zone's ENDPOINT follows
+    to https if it has a server's port, unless it is on loopback, may be that of one of TLS_PROXIES,
+    or belongs to a federation, whose master alone changes it.
     """
     configuration = call.servers.configuration()
     with Draft(call) as draft:
-        for server_id, server in draft.update(call.load(Zone, call.zone_id)).servers.items():
-            member = configuration.get(ServerId(server_id))
-            if member is not None and member.name in schemes:
-                server["ENDPOINT"] = zones.with_scheme(member.endpoint, schemes[member.name])
-                configuration = configuration.with_member(
-                    replace(member, endpoint=server["ENDPOINT"])
-                )
+        zone = draft.update(call.load(Zone, call.zone_id))
+        for member in configuration.members:
+            if member.name in schemes:
+                endpoint = zones.with_scheme(member.endpoint, schemes[member.name])
+                configuration = configuration.with_member(replace(member, endpoint=endpoint))
+                if member.server_id in zone.servers:
+                    zone.servers[member.server_id]["ENDPOINT"] = endpoint
+        public = zone.template.get("ENDPOINT")
+        is_ours = call.membership.epoch is None and not call.config.tls_proxies
+        if is_ours and is_refused(public, [member.endpoint for member in configuration.members]):
+            zone.template.set("ENDPOINT", zones.with_scheme(public, "https"))
     call.configuration = configuration
 
 

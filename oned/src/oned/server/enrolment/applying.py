@@ -51,9 +51,10 @@ class Application:
         """The new server's SERVER vector, for ``one.zone.addserver``."""
         config = self.config
         host = self.applicant.host
+        scheme = urlsplit(self.offer.endpoint).scheme  # http while release 0.7 may need it
         return {
             "NAME": self.applicant.name,
-            "ENDPOINT": f"{config.api_scheme}://{network.with_port(host, config.port)}/RPC2",
+            "ENDPOINT": f"{scheme}://{network.with_port(host, config.port)}/RPC2",
             "ENDPOINT_PEER": network.with_port(host, config.peer.port),
         }
 

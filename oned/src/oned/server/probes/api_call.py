@@ -79,10 +79,7 @@ class ApiCaller:
 
 
 async def connect(ip: str, port: int) -> Attempt:
-    """Open and close a connection.
-
-    Followers send no request, which would count as a password in plain HTTP from another machine.
-    """
+    """Open and close a connection, without a request, which the leader would refuse."""
     try:
         _, writer = await _open(ip, port)
     except OSError as error:

@@ -15,7 +15,6 @@ from oned.server.probes.address import Address
 from oned.server.probes.api_call import ApiCaller
 from oned.server.probes.api_port import ApiPort
 from oned.server.probes.backups import Backups
-from oned.server.probes.cleartext import Cleartext
 from oned.server.probes.credentials import Protector
 from oned.server.probes.damage import Damage
 from oned.server.probes.descriptors import Descriptors
@@ -37,7 +36,7 @@ def build(
     config: Config,
     environment: Environment,
 ) -> list[Probe[Any]]:
-    """Return the probes, unstarted, and have the API report plain HTTP requests to one of them."""
+    """Return the probes, unstarted."""
 
     def leads() -> bool:
         """Return True if this server is the leader."""
@@ -59,8 +58,6 @@ def build(
         return node.reader if node.core.initialised and node.has_current_tables() else None
 
     scripts = environment.var / "remotes" / "hooks"
-    cleartext = Cleartext(node.sources.now)
-    api.on_cleartext = cleartext.note
     name = environment.server_name
     caller = ApiCaller(config, tables, lambda: api.changes.services.zone_id)
     network = Network(name, hooks, lambda: roles_of(node, name), caller)
@@ -90,8 +87,7 @@ def build(
         ),
         Scripts(lambda: api.changes.outbox.hooks.value if is_readable() else {}, scripts, leads),
         Settings(config),
-        Scheme(environment.server_name, config, api.changes),
-        cleartext,
+        Scheme(environment.server_name, config, api.changes, api.transport),
         Backups(environment.server_name, environment.var, current),
         VmRecords(api.changes.services.observed),
         Restore(current, lambda: node.table_version(attributes.ROWS.name), node.fitness.assess_now),

@@ -1,6 +1,7 @@
-"""Keeps the scheme, http or https, of each server's registered endpoint in line with its port.
+"""Changes a server's registered endpoint to https once plain HTTP would be refused there.
 
-Each server reports the scheme that it wants, and the leader stores it.
+Each server reports the scheme that it wants, and the leader stores it. Only servers of release 0.7
+ask for http.
 """
 
 import asyncio
@@ -10,13 +11,14 @@ from urllib.parse import urlsplit
 
 import structlog
 
+from oned.api.transport_rules import TransportRules
+from oned.base.addresses import is_loopback
 from oned.base.background import until_tick
 from oned.base.errors import OnedError
 from oned.config import Config
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model.calls.failures import Failure
-from oned.net.endpoint import is_own
 from oned.resources.zone.zones import set_schemes
 from oned.transactions.changes import Changes
 
@@ -25,17 +27,14 @@ INTERVAL_SECONDS = 1.0
 _log = structlog.get_logger()
 
 
-def wanted(endpoint: str, config: Config, *, is_own_host: bool) -> str:
-    """Return the scheme that a server's endpoint should have, or "" to leave it as it is.
+def wanted(endpoint: str, config: Config) -> str:
+    """Return "https" for the endpoint of a server that refuses plain HTTP, or "" to leave it.
 
-    An https endpoint may belong to a proxy in front of a server without TLS. It becomes http only
-    if it names the server's own port, and, without API_TLS, an address on which the server listens.
+    An endpoint on loopback stays. So does one with another port, if there are TLS_PROXIES.
     """
-    if config.api_scheme == "https":
-        return "https"
     url = urlsplit(endpoint)
-    listens = is_own_host and config.listen_address in ("0.0.0.0", "::", url.hostname)  # noqa: S104
-    return "http" if url.port == config.port and (config.names_api_certificate or listens) else ""
+    is_proxy = bool(config.tls_proxies) and url.port != config.port
+    return "" if not url.hostname or is_loopback(url.hostname) or is_proxy else "https"
 
 
 class Scheme(Probe[str]):
@@ -45,18 +44,21 @@ class Scheme(Probe[str]):
     shares = str
     is_prompt = True
 
-    def __init__(self, server: str, config: Config, changes: Changes) -> None:
+    def __init__(
+        self, server: str, config: Config, changes: Changes, transport: TransportRules
+    ) -> None:
+        self._transport = transport
         self._server = server
         self._config = config
         self._changes = changes
         self._database = changes.services.database
         self._heard: dict[str, str] = {}
-        self._is_own_host = False
         self._is_due = asyncio.Event()
 
     def facts(self) -> str:
         """Return the scheme that this server's endpoint should have, or "" to leave it."""
-        return wanted(self._endpoint(), self._config, is_own_host=self._is_own_host)
+        is_due = self._transport.has_certificate and not self._transport.is_open_to_all()
+        return wanted(self._endpoint(), self._config) if is_due else ""
 
     def hear(self, peer: str, facts: str) -> None:
         """Record the scheme that a peer wants, and wake ``run`` if it has changed."""
@@ -70,22 +72,12 @@ class Scheme(Probe[str]):
         return ()
 
     async def run(self) -> None:
-        """While this server leads, store the wanted schemes each second and after each change.
-
-        On any server, also look up whether an https endpoint without API_TLS names this machine.
-        """
+        """While this server leads, store the wanted schemes each second and after each change."""
         while True:
             with suppress(TimeoutError):
                 async with asyncio.timeout(until_tick(INTERVAL_SECONDS)):
                     await self._is_due.wait()
             self._is_due.clear()
-            url = urlsplit(self._endpoint())
-            if (
-                url.scheme == "https"
-                and not self._config.names_api_certificate
-                and not self._is_own_host
-            ):
-                self._is_own_host = await asyncio.to_thread(is_own, url.hostname or "")
             if self._database.leads():
                 await self._store({**self._heard, self._server: self.facts()})
 

@@ -230,7 +230,7 @@ def _advice(endpoint: str, context: ssl.SSLContext, cause: BaseException | None)
         return (
             f"The zone's certificate does not name {url.hostname}. Connect to one of its names:"
             f" {', '.join(_names(endpoint, context)[:NAMES_SHOWN]) or 'unknown'}. To add one, see"
-            f" {cite('tls')}."
+            f" {cite('renew-certificates#add-a-name')}."
         )
     if code in _DATE_CODES:
         return (
@@ -240,8 +240,8 @@ def _advice(endpoint: str, context: ssl.SSLContext, cause: BaseException | None)
         )
     if getattr(cause, "reason", None) in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
         return (
-            f"{url.netloc} does not serve HTTPS. If this is the zone's API, enable HTTPS there"
-            f" ({cite('tls')}), or accept clear text: onezone connect http://{url.netloc}"
+            f"{url.netloc} does not serve HTTPS. If this is the zone's API, upgrade its servers,"
+            f" or accept clear text: onezone connect http://{url.netloc}"
         )
     return ""
 

@@ -139,7 +139,7 @@ def _text(path: Path) -> str:
 def _files(program: Program, zone: Zone, etc: Path) -> dict[str, str]:
     """Return the new text of a program's settings files in ``etc``, by file name.
 
-    That is its .conf file, and also its .env file if API_TLS names a CA that the program must
+    That is its .conf file, and also its .env file if the API has a CA that the program must
     trust.
     """
     conf = etc / f"{program.stem}.conf"
@@ -147,7 +147,8 @@ def _files(program: Program, zone: Zone, etc: Path) -> dict[str, str]:
     wanted = {k: v for k, v in program.defaults().items() if k not in zone.settings[program.stem]}
     wanted |= program.settings(zone)
     files = {conf.name: yaml_text.with_settings(_text(conf), wanted, str(conf))}
-    if zone.config.names_api_certificate and (tls := zone.config.api_tls).authority is not None:
+    tls = zone.config.api_tls
+    if tls.authority and (zone.config.names_api_certificate or tls.authority.exists()):
         start = f"{program.authority_variable}="
         lines = [line for line in _text(env).splitlines() if not line.startswith(start)]
         files[env.name] = "\n".join([*lines, f'{start}"{tls.authority}"', ""])

@@ -4,12 +4,12 @@ FireEdge is OpenNebula's web interface, and OneFlow its service orchestrator. Bo
 as the user serveradmin.
 """
 
-import ipaddress
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 from urllib.parse import urlsplit
 
+from oned.base.addresses import is_loopback
 from oned.config import Config
 from oned.leader_hooks.addresses import named_addresses
 from oned.model.accounts import services
@@ -50,12 +50,7 @@ class Zone:
 
     @property
     def api(self) -> str:
-        """The API's URL for the programs: this machine's server, or with TLS the zone's ENDPOINT.
-
-        The TLS certificate may not name localhost.
-        """
-        if self.config.names_api_certificate:
-            return self.endpoint
+        """The API's URL for the programs: this machine's server, which needs no TLS."""
         return f"http://{_reached_at(self.config.listen_address)}:{self.config.port}/RPC2"
 
     @property
@@ -143,19 +138,13 @@ class FireEdge:
         """Yield warnings if the zone's ENDPOINT or its event port does not suit FireEdge."""
         options = zone.config.events.options
         change = f"Change it with 'onezone update {zone.zone_id}'"
-        takes_both = zone.config.api_tls is not None and zone.config.api_tls.allows_http
-        if urlsplit(zone.endpoint).scheme != zone.config.api_scheme and not takes_both:
-            yield (
-                f"FireEdge calls the zone's ENDPOINT '{zone.endpoint}', but the API serves"
-                f" {zone.config.api_scheme}. {change}"
-            )
-        elif len(zone.servers) > 1 and zone.endpoint in zone.servers:
+        if len(zone.servers) > 1 and zone.endpoint in zone.servers:
             yield (
                 f"FireEdge calls the zone's ENDPOINT {zone.endpoint}, and fails when that server"
                 f" does. {change} to the floating IP or localhost"
             )
         if options.port != FIREEDGE_EVENT_PORT or (
-            _is_loopback(options.address) and not _is_loopback(zone.host)
+            is_loopback(options.address) and not is_loopback(zone.host)
         ):
             yield (
                 f"FireEdge gets no live updates: it subscribes at {zone.host}, port"
@@ -183,7 +172,7 @@ class OneFlow:
         """
         wanted = {":one_xmlrpc": zone.api, ":subscriber_endpoint": zone.events}
         host = zone.settings[self.stem].get(":host", "localhost")
-        if _is_loopback(str(host)) and not _is_loopback(zone.leader_host):
+        if is_loopback(str(host)) and not is_loopback(zone.leader_host):
             # The FireEdges of the other servers must reach it.
             wanted[":host"] = "::" if ":" in zone.leader_host else EVERYWHERE
         return wanted
@@ -196,7 +185,7 @@ class OneFlow:
         """Yield warnings if events are off, or if other servers cannot reach OneFlow."""
         if not zone.config.events.options.port:
             yield "OneFlow gets no events: HM_MAD in oned.conf turns them off with '-p 0'"
-        if len(zone.servers) > 1 and _is_loopback(zone.leader_host):
+        if len(zone.servers) > 1 and is_loopback(zone.leader_host):
             yield (
                 "OneFlow runs on the leader, and the zone has no floating IP: only the FireEdge on"
                 " the leader shows services"
@@ -213,10 +202,3 @@ def _reached_at(address: str) -> str:
     """
     host = {EVERYWHERE: "127.0.0.1", "::": "::1"}.get(address, address)
     return f"[{host}]" if ":" in host else host
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
