@@ -14,7 +14,6 @@ from lxml import etree
 from lab import history
 from lab.processes import BenchmarkError
 from oned.cli.server.local_cloud import SHARED, id_of, state_of
-from oned.fitness import production
 from oned.model.tables.levels import LATEST
 from oned.model.vm_states import State
 from proof.endurance.ledger import Restore
@@ -60,7 +59,7 @@ class Administrator:
             return "No data migration" in await zone.command(FIRST, "onezone", "migrations", 0)
 
         await wait_until(is_migrated, "the level has risen and the data is migrated")
-        await zone.wait_until_healthy(_ON_LOCAL_DISKS, *(lack.name for lack in production.LACKS))
+        await zone.wait_until_healthy(_ON_LOCAL_DISKS, "recovery_key", "no_backups")
 
     async def create_recovery_key(self) -> None:
         """Have all servers seal their backups for a new recovery key, and take a backup."""

@@ -105,15 +105,13 @@ def ldap_conf(build, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def demo(ldap_conf, tmp_path_factory):
-    """Run a zone for this file alone, since protection cannot be undone."""
+    """Run a zone for this file alone, with LDAP."""
     demo = Demo(tmp_path_factory.mktemp("demo"), dict(os.environ))
     LocalZone(demo.directory).prepare(3, base_port=None, election_timeout_ms=None)
     for path in demo.directory.glob("*/oned.conf"):
         text = path.read_text()
         path.write_text(f'{text}\nDEFAULT_AUTH=ldap\nLDAP_AUTH_CONF="{ldap_conf}"\n')
     try:
-        # Only a new demo is protected from the start.
-        demo.python("-m", "oned", "zone", "up", "--dir", str(demo.directory))
         demo.start()
         demo.run_vm("desktop", demo.add_tenant("early"), "GRAPHICS=[TYPE=VNC, PASSWD=sesame]")
         demo.call("user.update", find(demo, "user", "early"), IN_SUNSTONE, APPEND)
@@ -217,8 +215,8 @@ def test_an_administrator_keeps_or_resets_a_factor_unseen(demo, fireedge, admin,
     assert FACTOR not in str(Login(fireedge, tenant.name).user())
 
 
-def test_an_ldap_user_logs_in_and_enrols_but_gets_no_first_token(fireedge, state):
-    name = f"ldap-{state}"
+def test_an_ldap_user_logs_in_and_enrols_but_gets_no_first_token(fireedge):
+    name = "ldap-protected"
     assert Login(fireedge, name).status == REFUSED
     secret = Login(fireedge, name, PASSPHRASE).enrol()
     assert Login(fireedge, name, PASSPHRASE).status == NEEDS_CODE

@@ -113,7 +113,7 @@ def _freeze_zone(release: _Release, lab: Lab) -> dict[str, Any]:
     with zone.running(), _administrator(zone, lab) as client:
         leader = zone.leader()
         follower, lagging = (name for name in zone.servers if name != leader)
-        if release.has("sealing"):
+        if release.has("sealing") and not release.has("safe defaults"):
             protect = (SESSION, "zone.protectcredentials", [0])
             wait_until(lambda: client.ask(*protect) is not None, "protecting credentials")
         refusals = client.fill() + client.fill(Path(__file__).with_name("at_rest.txt"))

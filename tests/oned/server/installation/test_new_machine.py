@@ -9,7 +9,7 @@ import pytest
 
 from oned.base.errors import JoinError
 from oned.cli.server import main
-from oned.config import default_text, parse_config, profile
+from oned.config import default_text, parse_config
 from oned.server.installation import checks, network, settings
 
 PATH = Path("/etc/one/oned.conf")
@@ -59,7 +59,7 @@ def test_a_first_server_gets_the_profile_once(text):
     assert config.slips == ()
     assert config.api_tls.names == ("a.example",)
     assert config.federation.server_id == "AUTO"
-    assert config.retention.done_vm_days == profile.RETENTION["DONE_VM_DAYS"]
+    assert config.retention.done_vm_days == 0
     assert config.follower_hook.arguments == "follower eno1 192.0.2.10/25"
     assert {config.listen_address, config.peer.listen_address} == {"::"}
     again = settings.for_first_server(written, PATH, FLOATING, ["a.example"], needs_ipv6=True)
