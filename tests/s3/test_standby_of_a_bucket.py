@@ -1,5 +1,7 @@
 """A standby follows an archive in a real S3 store."""
 
+import shutil
+
 import pytest
 
 from tests.oned.processes.machines import until
@@ -14,6 +16,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 def test_it_follows_each_upload_and_takes_over(bucket, tmp_path):
     with Archiving(tmp_path / "primary", bucket, servers=1) as primary:
         standby = Site(tmp_path / "standby", f'STANDBY=[LOCATION="{bucket}",INTERVAL=1]')
+        shutil.copy(tmp_path / "primary/one_key", standby.directory)
         standby.run("onedb", "restore", bucket, "--latest", "--first-server", "--standby")
         try:
             standby.up()

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import shutil
 import time
 from datetime import timedelta
 
@@ -175,6 +176,7 @@ def test_a_zone_archives_and_a_standby_follows_while_tokens_rotate(
     archive = f"{bucket}/archive"
     with Archiving(tmp_path / "primary", archive, servers=1) as primary:
         standby = Site(tmp_path / "standby", f'STANDBY=[LOCATION="{archive}",INTERVAL=1]')
+        shutil.copy(tmp_path / "primary/one_key", standby.directory)
         standby.run("onedb", "restore", archive, "--latest", "--first-server", "--standby")
         try:
             standby.up()

@@ -52,7 +52,7 @@ def test_a_zone_goes_into_a_bucket_and_comes_back(s3, tmp_path):
         assert told == {
             "location": location,
             "zone_uuid": status["zone_uuid"],
-            "sealed": False,
+            "sealed": True,
             "server": follower["endpoint"],
             "verified": True,
         }

@@ -89,7 +89,7 @@ def ask(server, session: str | None, method: str = "GET", header: str = ""):
     if session is not None:
         headers = {"Authorization": f"Basic {b64encode(session.encode()).decode()}"}
     try:
-        connection.request(method, "/backup", headers=headers)
+        connection.request(method, "/backup", headers=headers | {backups.FORM_HEADER: "plain"})
         response = connection.getresponse()
         return response.status, response.headers, response.read()
     finally:
@@ -101,7 +101,8 @@ def hold(server) -> socket.socket:
     waiting = socket.create_connection(("127.0.0.1", server.port), 10)
     token = b64encode(ONEADMIN.encode())
     waiting.sendall(
-        b"GET /backup HTTP/1.1\r\nHost: a\r\nAuthorization: Basic " + token + b"\r\n\r\n"
+        b"GET /backup HTTP/1.1\r\nX-One-Backup: plain\r\nHost: a\r\n"
+        b"Authorization: Basic " + token + b"\r\n\r\n"
     )
     return waiting
 

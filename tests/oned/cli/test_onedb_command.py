@@ -200,7 +200,7 @@ def test_options_of_mysql_are_accepted_and_answered(database, tmp_path, capsys):
     """As OpenNebula's own guide has them."""
     connection = ("-u", "oneadmin", "-p", "hush", "-d", "opennebula")
     backup = tmp_path / "zone.bck"
-    assert run("backup", *connection, "-v", "-s", database, backup) == 0
+    assert run("backup", *connection, "--plain", "-v", "-s", database, backup) == 0
     said = capsys.readouterr()
     why = "the server's own database has all"
     assert said.err == f"-u, -p, -d not used, and not needed: {why}.\n"

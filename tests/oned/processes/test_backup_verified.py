@@ -31,7 +31,7 @@ def made(environment, tmp_path):
     """A backup of it."""
     config = tmp_path / "oned.conf"
     run(environment, sys.executable, "-m", "oned", "init", "-c", config)
-    run(environment, *PROGRAM, "backup", tmp_path / "zone.bck", "-c", config)
+    run(environment, *PROGRAM, "backup", "--plain", tmp_path / "zone.bck", "-c", config)
     return tmp_path / "zone.bck"
 
 

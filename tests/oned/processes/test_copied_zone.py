@@ -35,6 +35,7 @@ def copy(tmp_path):
 def test_a_copy_beside_its_original_waits_for_a_person(original, copy, tmp_path, way):
     with original.serving():
         original.run("onedb", "backup", tmp_path / "zone.bck")
+    shutil.copy(original.var / ".one/one_key", copy.var / ".one")
     if way == "database file":
         shutil.copy(original.var / "one.db", copy.var)
     elif way == "directory":
@@ -131,7 +132,7 @@ def test_the_advice_on_a_wrong_key_can_be_followed(original, copy, tmp_path):
     (template := tmp_path / "vm").write_text("CPU=1 MEMORY=64 CONTEXT=[PASSWORD=secret]")
     with original.serving():
         original.run("onevm", "create", "--hold", template)
-        original.run("onedb", "backup", tmp_path / "zone.bck")
+        original.run("onedb", "backup", "--plain", tmp_path / "zone.bck")
     key = copy.var / ".one/one_key"
     said = copy.run("onedb", "restore", tmp_path / "zone.bck", "--first-server")
     assert ("one_key is missing" in said, f"to {key}," in said) == (True, True)

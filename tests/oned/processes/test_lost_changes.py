@@ -30,6 +30,7 @@ def test_each_way_to_restore_reads_the_lost_changes(tmp_path):
         until(lost.is_archived, "the VM is archived")
     for history in list(lost.archive.iterdir()):
         shutil.move(history, empty.archive)
+    shutil.copy(lost.var / ".one/one_key", empty.var / ".one")
     assert "is newer" in empty.run("onedb", "restore", backup, "--first-server", "--force")
     with empty.serving():
         assert LATER in call(empty, "zone.differences", 0)

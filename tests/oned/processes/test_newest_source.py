@@ -25,9 +25,9 @@ FIRST = "server-0"
 
 @pytest.fixture
 def archived(tmp_path):
-    """Three running servers that seal their backups, and encrypt their archive."""
+    """Three running servers that have an archive and a recovery key."""
     (tmp_path / "archive").mkdir()
-    settings = f'ARCHIVE=[LOCATION="{tmp_path / "archive"}",INTERVAL=1,ENCRYPT=YES]'
+    settings = f'ARCHIVE=[LOCATION="{tmp_path / "archive"}",INTERVAL=1]'
     site = Site(tmp_path / "zone", settings, servers=3)
     site.run("onedb", "seal", "--new-key", tmp_path / "key", "--ca", site.directory / "authority")
     for name in ("server-1", "server-2"):
@@ -118,9 +118,11 @@ def test_a_survivor_takes_what_the_archive_has(archived, tmp_path):
     archived.down()
     table = archived.run("onedb", "restore").splitlines()[1:3]
     assert [line.split()[0] for line in table] == ["archive", "database"]
+    one_key = (archived.directory / "one_key").move(tmp_path / "elsewhere")
     assert "--recovery-key" in archived.run("onedb", "recover", "--confirm", code=255)
+    one_key.move(archived.directory / "one_key")
     assert not list(archived.directory.rglob("*.replaced-*"))
-    archived.run("onedb", "recover", "--confirm", "--recovery-key", tmp_path / "key")
+    archived.run("onedb", "recover", "--confirm")
     assert documents_after_a_write(archived) == ["acknowledged", "new"]
 
 

@@ -48,7 +48,7 @@ def test_any_identity_of_the_key_file_opens_it_and_so_do_age_and_tar(tmp_path):
 
 
 def test_a_wrong_key_and_another_author_are_refused(tmp_path):
-    assert_refused(sealed(tmp_path), "another key", OTHER)
+    assert_refused(sealed(tmp_path), "another recovery key", OTHER)
     stranger = replace(OTHER.sealing_keys()[0], recipient=SEALING.recipient)
     assert_refused(sealed(tmp_path, stranger), "has signed it")
 

@@ -25,7 +25,13 @@ from tools.releases.xml_elements import SESSION
 SCRATCH = Path("/tmp/onezone-frozen")  # noqa: S108
 """Sealed backups and messages name this path, so it is the same on every machine."""
 
-_SINCE = {"hosts": (0, 2), "archive": (0, 3), "federation": (0, 4), "sealing": (0, 6)}
+_SINCE = {
+    "hosts": (0, 2),
+    "archive": (0, 3),
+    "federation": (0, 4),
+    "sealing": (0, 6),
+    "safe defaults": (0, 8),
+}
 _FIRST_PORT = 7000
 _QUIET_SECONDS = 4
 _TENANTS = ("alice:a-secret", "alice:wrong", "bob:a-secret", "carol:a-secret")

@@ -251,14 +251,14 @@ def test_a_restore_keeps_what_it_replaces_and_a_failed_one_changes_nothing(
 def test_a_backup_without_the_ca_gives_a_server_with_a_new_one(first, machine, tmp_path, is_sealed):
     key, file, new = tmp_path / "key", tmp_path / "zone.bck", machine("new")
     first.stop()
-    shutil.rmtree(first.etc / "ca")
-    if is_sealed:
+    if is_sealed:  # Without a recovery key, a backup leaves out even a CA that is there.
+        shutil.rmtree(first.etc / "ca")
         first.succeeds("onedb", "seal", "--new-key", key)
     else:
-        (new.etc / "oned.conf").write_text(SETTINGS.format(*new.ports, etc=new.etc))
+        shutil.copy(first.var / ".one/one_key", key)
     assert ("lacks ca/ca.key" in first.succeeds("onedb", "backup", file)) == is_sealed
-    options = ("--recovery-key", key) if is_sealed else ("--first-server",)
-    assert "a new CA" in new.succeeds("onedb", "restore", file, *options)
+    new.refuses("a copy of its .one/one_key", "onedb", "restore", file)
+    assert "a new CA" in new.succeeds("onedb", "restore", file, "--recovery-key", key)
     shutil.copy(new.etc / "tls/ca.crt", tmp_path / "trusted")
     new.start()
     assert "alice" in new.succeeds("oneuser", "list")

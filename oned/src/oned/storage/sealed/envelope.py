@@ -135,7 +135,8 @@ def _decrypt(path: Path, archive: IO[bytes], key: RecoveryKey) -> None:
             pyrage.decrypt_io(file, sink, key.identities)
         except pyrage.DecryptError:
             raise KeyMissing(
-                f"{path.name} was sealed for another key, or its beginning is damaged: {GIVE_A_KEY}"
+                f"{path.name} was sealed for another recovery key or one_key, or its beginning is"
+                f" damaged: {GIVE_A_KEY}"
             ) from None
         except OSError:
             raise StorageError(f"{path.name} is damaged or incomplete") from None

@@ -97,7 +97,8 @@ def fetch(
 ) -> tuple[restoring.Source, Manifest | None]:
     """Open the backup at ``location``, or with a ``target`` the archive there, in ``directory``.
 
-    Returns the source to restore from, and the manifest of a sealed backup or None.
+    Returns the source to restore from, and the manifest of a sealed backup or None. A backup that
+    this machine's ``one_key`` opens unasked gives none, so that the machine keeps its own files.
     """
     if target is not None:
         return restoring.from_archive(location, target, directory, keyring), None
@@ -106,7 +107,7 @@ def fetch(
             f"{location} is a directory: for an archive, give --time, --index or --latest"
         )
     path, manifest = open_backup(location, str(directory), keyring)
-    return restoring.Source(path, keyring=keyring), manifest
+    return restoring.Source(path, keyring=keyring), manifest if keyring.given else None
 
 
 def of_fetched(location: str, source: restoring.Source) -> Candidate:
