@@ -73,8 +73,8 @@ spec:
                     type: object
                     properties:
                       claimName:
-                        description: Name of the PVC. The operator creates only that of a profile, and
-                          deletes none.
+                        description: Name of the PVC. The operator creates only the default one, and deletes
+                          none.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -279,8 +279,8 @@ spec:
                     type: object
                     properties:
                       claimName:
-                        description: Name of the PVC. The operator creates only that of a profile, and
-                          deletes none.
+                        description: Name of the PVC. The operator creates only the default one, and deletes
+                          none.
                         maxLength: 253
                         minLength: 1
                         type: string

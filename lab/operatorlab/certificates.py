@@ -9,7 +9,7 @@ import tempfile
 from onezone_operator.errors import KubeError
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
-from onezone_operator.resources.tls import read_pod_tls
+from onezone_operator.resources.tls import read_protocols
 
 POLL_SECONDS = 0.5
 
@@ -23,8 +23,7 @@ class Certificates:
 
     async def of(self, pod: Manifest) -> ssl.SSLContext | None:
         """Return the context for a pod's API port, or None unless it serves only HTTPS."""
-        tls = read_pod_tls(pod["spec"])
-        if tls is None or tls.scheme != "https":
+        if read_protocols(pod["spec"]) != "HTTPS":
             return None
         (volume,) = (each for each in pod["spec"]["volumes"] if each["name"] == "tls")
         key = (pod["metadata"]["namespace"], volume["secret"]["secretName"])

@@ -163,7 +163,7 @@ def test_the_install_guide_calls_its_first_zone_by_https():
     page += (ROOT / "docs/reference/operator-installation.md").read_text()
     manifest = yaml.safe_load(page.partition("<<END\n")[2].partition("END")[0])
     manifest["metadata"] |= {"namespace": "onezone-system", "uid": "1"}
-    zone = OneZone.model_validate(manifest).with_profile()
+    zone = OneZone.model_validate(manifest).with_defaults()
     (host,) = re.findall(r"ONE_XMLRPC=https://(\w+):", page)
     assert zone.api.protocols == "HTTPS"
     assert host in api_hosts(zone)

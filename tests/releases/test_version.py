@@ -17,7 +17,8 @@ from oned import __version__
 from oned.manual import pages
 from oned.model.tables.levels import LATEST
 from onezone_operator.config import Settings
-from onezone_operator.reconcile.servers.upgrade import ZONE_LEVELS, Version
+from onezone_operator.models.version import Version
+from onezone_operator.reconcile.servers.upgrade import ZONE_LEVELS
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "charts" / "onezone-operator"

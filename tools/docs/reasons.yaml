@@ -71,7 +71,7 @@ conditions:
     means: The zone is a member of its [federation](../how-to/federate-zones.md), and needs nothing from you. A zone that stands alone does not have this condition.
   RecoveryKeyTaken:
     healthy: 'True'
-    means: The recovery key of [the profile](production-profile.md) has left the cluster. Only zones for which the operator has created one have this condition.
+    means: The [recovery key](../how-to/backup.md#take-the-recovery-key) has left the cluster. Only zones for which the operator has created one have this condition.
 
 # Reason of a condition, of waiting, or of a task -> what it means, and what to do.
 reasons:
@@ -124,7 +124,7 @@ reasons:
     means: The OneZoneBackup in `spec.bootstrap.restore` does not exist, or has not succeeded.
     do: 'Check the name: `kubectl get onezonebackups`.'
   BackupsLost:
-    means: The profile's PVC for backups is deleted. No backup is taken.
+    means: The default PVC for backups is deleted. No backup is taken.
     do: "[Bring it back, or give up its backups](../how-to/lost-objects.md#the-pvc-of-backups)."
   BadSchedule:
     means: '`spec.backup.schedule` or its time zone is not valid.'
@@ -252,9 +252,6 @@ reasons:
   LeadsToLeader:
     means: The leader Service routes to the leader.
     do: Nothing.
-  LevelTooLow:
-    means: A change of `spec.tls` waits, because the servers are older than 0.7, or the zone's level is held below 8.
-    do: '[Upgrade the zone, or release `holdLevel`](../how-to/upgrade.md).'
   LoginRefused:
     means: The zone refuses oneadmin's password in the Secret.
     do: "Correct the Secret, or [reset the password](../how-to/passwords.md#reset-oneadmins-lost-password)."
@@ -291,12 +288,6 @@ reasons:
   NoStorage:
     means: The backup has no storage.
     do: Set `spec.storage` of the backup, or `spec.backup.storage` of the zone.
-  ProtectionPending:
-    means: The zone is about to protect its credentials, or is converting them.
-    do: 'Wait. If it lasts, see `status.problems`.'
-  ProtectionRefused:
-    means: '`spec.protectCredentials` is set, but the image is too old, the level is held, or the zone is a standby.'
-    do: Follow the message. Other changes are not blocked.
   HandoverAwaited:
     means: '`spec.standby.promote` is `Planned`, and the primary has not handed over.'
     do: 'Run `onezone handover 0` on the primary: see [Keep a standby zone](../how-to/standby.md).'
@@ -400,13 +391,13 @@ reasons:
     means: A task shows what it would do.
     do: Read `status.preview`, then set `spec.confirm`.
   ProtocolsSwitching:
-    means: A change of `spec.tls` waits until the servers take both protocols, or until the operator's clients have moved.
-    do: 'Nothing, unless the message says so: [TLS](../how-to/tls.md#switch-a-running-onezone).'
+    means: A zone of 0.7 moves to HTTPS. Its level is held until the servers take both protocols, and the operator's clients have moved.
+    do: 'Nothing, unless the message says so: [Upgrade](../how-to/upgrade.md).'
   RecoveryKeyInCluster:
     means: The key that opens the zone's backups is still in its Secret, and would be lost with the cluster.
     do: Run `kubectl onezone take-key ZONE FILE`, and keep the file elsewhere.
   RecoveryKeyMissing:
-    means: The zone starts from a sealed backup or an encrypted archive, and has no recovery key.
+    means: The zone starts from a sealed backup whose recovery key is not in the namespace.
     do: Create the Secret with the key `recovery_key`, and name it in `recoveryKeySecretRef`.
   ReferenceMissing:
     means: A Secret or ConfigMap that the spec names does not exist, or lacks a key. That is checked until the spec is in force.
@@ -424,8 +415,8 @@ reasons:
     means: The first server creates the database.
     do: If the message names trouble of its pod, correct that.
   SealingKeyMissing:
-    means: The Secret with the profile's sealing key was deleted, so backups fail. The operator creates no second key.
-    do: '[Return the key, or replace it](production-profile.md#replace-or-return-the-key).'
+    means: The Secret with the sealing key was deleted, so backups fail. The operator creates no second key.
+    do: '[Return the key, or replace it](sealed-backups.md#the-key-of-a-onezone).'
   ServerAdminPasswordUnknown:
     means: FireEdge and OneFlow log in as `serveradmin`, whose password was changed or imported. The zone has only its hash.
     do: Put it into a Secret, and set `spec.serverAdminSecretRef`. See [Sunstone](../how-to/sunstone.md#change-serveradmins-password).
@@ -557,7 +548,7 @@ events:
   CertificatesReady: All certificates are valid.
   ConfigInSync: All pods run the current spec.
   ConfigNotInSync: Pods have to be updated. A Warning only if something prevents that.
-  EndpointChanged: The zone's `ENDPOINT` has got the new scheme of `spec.tls`.
+  EndpointChanged: The zone's `ENDPOINT` has moved to HTTPS.
   ExpansionRefused: Kubernetes refuses to expand a volume.
   FederationJoined: The zone has joined the federation of `spec.federation.tokenSecretRef`.
   FederationReady: The zone takes part in its federation.
@@ -566,18 +557,17 @@ events:
   FenceChanged: A server was fenced or unfenced.
   Hibernated: All servers have stopped.
   LeaderElected: Another server leads, or the same one in a new term.
-  RecoveryKeyCreated: The operator has created the profile's recovery key.
+  RecoveryKeyCreated: The operator has created the zone's recovery key.
   RecoveryKeyInCluster: The recovery key waits for `kubectl onezone take-key`.
   RecoveryKeyTaken: The recovery key has left the cluster.
-  SealingKeyMissing: The Secret with the profile's sealing key is gone.
-  ProtectionStarted: The zone has begun to hash and encrypt its credentials.
+  SealingKeyMissing: The Secret with the sealing key is gone.
   LevelHoldChanged: The zone's level is held, or released.
   SecretRestored: A Secret with keys was deleted, and the operator has restored it.
   StandbyPromoted: A standby has taken over its primary's hosts.
   PlacementChanged: The limits on servers in one failure domain have changed, or a server is about to move.
   PodReplaced: A pod was replaced, for an update or a repair.
   PodsResized: The number of pods changed.
-  ProtocolsSwitched: A change of `spec.tls` has entered its next stage.
+  ProtocolsSwitched: The move to HTTPS has entered its next stage.
   QuorumLost: 'No majority of servers: nothing can be written.'
   QuorumReached: 'A leader has a majority: writes are possible.'
   QuorumUnconfirmed: A majority could not be confirmed, for example during an election.

@@ -40,13 +40,6 @@ spec:
             - message: 'bootstrap cannot be changed: it is how the zone began'
               rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap
                 == oldSelf.bootstrap || has(self.bootstrap.__import__) && has(oldSelf.bootstrap.__import__))
-            - message: 'archive.encrypted needs sealing: set profile, or run ''kubectl onezone seal''
-                first'
-              rule: has(self.profile) || has(self.sealing) || !has(self.archive) || !self.archive.encrypted
-            - message: backup.schedule needs backup.storage, or profile
-              rule: has(self.profile) || !has(self.backup) || !has(self.backup.schedule) || has(self.backup.storage)
-            - message: tls.secretRef and tls.issuerRef need tls.enabled, or profile
-              rule: has(self.profile) || self.tls.enabled || (!has(self.tls.secretRef) && !has(self.tls.issuerRef))
             - message: 'standby cannot be added to an existing zone: create a new OneZone'
               rule: '!has(self.standby) || has(oldSelf.standby)'
             - message: spec takes only one of standby and bootstrap
@@ -91,9 +84,9 @@ spec:
                 type: integer
               profile:
                 type: string
-                description: 'Production: HTTPS, protected credentials, sealed nightly backups, a retention
-                  and strictTokenExpiry, unless the applied manifest sets those fields. Setting it restarts
-                  the servers one by one, twice. Removing it undoes nothing.'
+                description: 'Production: delete finished VMs after 90 days, history after 365 and accounting
+                  after 730, unless retention is set. Setting it restarts the servers one by one. Removing
+                  it undoes nothing.'
                 enum:
                 - Production
               allowEven:
@@ -470,21 +463,27 @@ spec:
                   rule: '!has(self.secretRef) || !has(self.issuerRef)'
                 properties:
                   enabled:
-                    default: false
-                    description: 'Serve the API over HTTPS. A change restarts the servers one by one,
-                      twice: first they take both protocols, then only the new one.'
                     type: boolean
+                    description: 'Has no effect: every zone serves HTTPS.'
                   allowHttp:
-                    default: false
-                    description: 'With enabled: keep taking HTTP on the same port, while clients move.'
                     type: boolean
+                    description: 'Has no effect: see proxies.'
+                  proxies:
+                    description: Addresses or prefixes of proxies that end TLS, and may call the servers
+                      by plain HTTP. A change restarts the servers one by one.
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      maxLength: 49
+                      pattern: ^[0-9a-fA-F.:]+(/[0-9]{1,3})?$
+                      type: string
                   hstsMaxAgeSeconds:
                     maximum: 2147483647
                     minimum: 0
                     type: integer
-                    description: 'With enabled: send Strict-Transport-Security, so that browsers refuse
-                      plain HTTP to the host name for this long. A change restarts the servers one by
-                      one.'
+                    description: Send Strict-Transport-Security, so that browsers refuse plain HTTP to
+                      the host name for this long. A change restarts the servers one by one.
                   secretRef:
                     description: 'Secret with tls.crt, tls.key and ca.crt that you create and renew. Absent,
                       and without issuerRef: the zone''s own CA issues the certificate.'
@@ -543,8 +542,6 @@ spec:
                     minimum: 0
                     type: integer
                 default:
-                  enabled: false
-                  allowHttp: false
                   authorityOverlapSeconds: 3600
               console:
                 description: The web console.
@@ -3067,7 +3064,8 @@ spec:
                     minLength: 1
                     type: string
               backup:
-                description: When backups are taken, and where they are stored.
+                description: 'When backups are taken, and where they are stored. Absent: every night,
+                  into a PVC.'
                 type: object
                 properties:
                   schedule:
@@ -3076,7 +3074,7 @@ spec:
                     type: string
                     description: 'When backups are taken, as a cron expression of five fields. If scheduled
                       times were missed, or the zone has no scheduled backup yet, one is taken at once.
-                      Absent: with a profile at 02:00, and otherwise only OneZoneBackups that you create.'
+                      Absent: at 02:00. Set suspend for only the OneZoneBackups that you create.'
                   timeZone:
                     default: UTC
                     description: Time zone of the schedule, such as Europe/Madrid.
@@ -3084,7 +3082,7 @@ spec:
                     minLength: 1
                     type: string
                   storage:
-                    description: 'Where backups are stored. Absent with a profile: in the PVC onezone-<zone>-backups.'
+                    description: 'Where backups are stored. Absent: in the PVC onezone-<zone>-backups.'
                     type: object
                     x-kubernetes-validations:
                     - message: storage needs one of volume and s3
@@ -3097,8 +3095,8 @@ spec:
                         type: object
                         properties:
                           claimName:
-                            description: Name of the PVC. The operator creates only that of a profile,
-                              and deletes none.
+                            description: Name of the PVC. The operator creates only the default one, and
+                              deletes none.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3227,15 +3225,15 @@ spec:
                     description: Suspend scheduled backups, and the deletion of old ones.
                     type: boolean
               sealing:
-                description: Seal backups, so that a file and the recovery key are enough to restore the
-                  zone in an empty cluster. Adding or removing it restarts the servers one by one.
+                description: 'Your own key for sealed backups. Absent: the operator creates one, in the
+                  Secret onezone-<zone>-sealing.'
                 required:
                 - secretRef
                 type: object
                 properties:
                   secretRef:
-                    description: Secret with the key sealing_key, which 'kubectl onezone seal' creates.
-                      That key cannot read backups. The chart's allowed.secrets must list the Secret.
+                    description: Secret with the key sealing_key, which cannot read backups. The chart's
+                      allowed.secrets must list the Secret.
                     required:
                     - name
                     type: object
@@ -3269,8 +3267,8 @@ spec:
                         type: object
                         properties:
                           claimName:
-                            description: Name of the PVC. The operator creates only that of a profile,
-                              and deletes none.
+                            description: Name of the PVC. The operator creates only the default one, and
+                              deletes none.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3391,10 +3389,8 @@ spec:
                     minimum: 0
                     type: integer
                   encrypted:
-                    default: false
-                    description: Encrypt the archive with the key of spec.sealing. Restores and standbys
-                      then need the recovery key, so give it to the standbys first.
                     type: boolean
+                    description: 'Has no effect from zone level 9 on: the archive is always sealed.'
               standby:
                 description: Create the zone as a standby of another one. Remove it after the promotion,
                   which restarts the servers one by one.
@@ -3427,8 +3423,8 @@ spec:
                         type: object
                         properties:
                           claimName:
-                            description: Name of the PVC. The operator creates only that of a profile,
-                              and deletes none.
+                            description: Name of the PVC. The operator creates only the default one, and
+                              deletes none.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3543,8 +3539,8 @@ spec:
                       the primary, and loses nothing. Disaster is retried until the primary shows no sign
                       of life, and loses the changes that were not archived. Force does not wait.
                   recoveryKeySecretRef:
-                    description: Secret with the key recovery_key, for an encrypted archive. All servers
-                      mount it. A change restarts them one by one.
+                    description: Secret with the key recovery_key, only for an archive that 0.7 has encrypted.
+                      All servers mount it. A change restarts them one by one.
                     required:
                     - name
                     type: object
@@ -3644,7 +3640,7 @@ spec:
                             type: object
                             properties:
                               claimName:
-                                description: Name of the PVC. The operator creates only that of a profile,
+                                description: Name of the PVC. The operator creates only the default one,
                                   and deletes none.
                                 maxLength: 253
                                 minLength: 1
@@ -3752,10 +3748,10 @@ spec:
                           those of the backup.'
                         type: boolean
                       recoveryKeySecretRef:
-                        description: Secret with the key recovery_key, for a sealed backup or an encrypted
-                          archive. From a sealed backup, the operator fills in the fields that this spec
-                          does not state, and creates the missing Secrets and ConfigMaps. Delete the Secret
-                          once the zone is ready.
+                        description: Secret with the key recovery_key, unless the backup's zone still
+                          has it in this namespace. From a sealed backup, the operator then fills in the
+                          fields that this spec does not state, and creates the missing Secrets and ConfigMaps.
+                          Delete the Secret once the zone is ready.
                         required:
                         - name
                         type: object
@@ -3802,7 +3798,7 @@ spec:
                             type: object
                             properties:
                               claimName:
-                                description: Name of the PVC. The operator creates only that of a profile,
+                                description: Name of the PVC. The operator creates only the default one,
                                   and deletes none.
                                 maxLength: 253
                                 minLength: 1
@@ -3999,11 +3995,8 @@ spec:
                     minLength: 1
                     type: string
               protectCredentials:
-                default: false
-                description: Store passwords as salted Argon2id hashes, and encrypt tokens, second factors
-                  and services' keys with one_key, in the whole federation. No server restarts. Unsetting
-                  it undoes nothing.
                 type: boolean
+                description: 'Has no effect: every zone protects its credentials.'
               minPasswordLength:
                 maximum: 64
                 minimum: 1
@@ -4012,9 +4005,7 @@ spec:
                   or lower: 8. A change restarts the servers one by one.'
               strictTokenExpiry:
                 type: boolean
-                description: 'Tokens that an expiring login token creates expire with it, and it cannot
-                  change its user''s password or second factor. Absent: true with the profile, otherwise
-                  false. A change restarts the servers one by one.'
+                description: 'Has no effect since 0.8: a token never outlives the one that made it.'
               tenantNamespaces:
                 description: Other namespaces whose fixtures may use this zone. They must have a loginSecretRef.
                 maxItems: 1024
@@ -4091,8 +4082,6 @@ spec:
               endpoint:
                 type: ClusterIP
               tls:
-                enabled: false
-                allowHttp: false
                 authorityOverlapSeconds: 3600
               console:
                 enabled: true
@@ -4105,7 +4094,6 @@ spec:
                 topologyKey: kubernetes.io/hostname
               updateStrategy:
                 leader: Auto
-              protectCredentials: false
               logLevel: info
               hibernated: false
               paused: false
@@ -4183,14 +4171,11 @@ spec:
                 type: string
                 description: XML-RPC URL of the leader Service.
               tls:
-                description: How the API is served and called now. It follows spec.tls in stages.
-                required:
-                - protocols
-                - scheme
+                description: How the API is served and called now.
                 type: object
                 properties:
                   protocols:
-                    description: What the API's port takes in pods of the current template.
+                    description: What the API's port takes from other pods.
                     enum:
                     - HTTP
                     - Both
@@ -4203,17 +4188,13 @@ spec:
                     - http
                     - https
                     type: string
-                  secretRef:
-                    description: spec.tls.secretRef, for as long as the template needs it.
-                    required:
-                    - name
-                    type: object
-                    properties:
-                      name:
-                        description: Name of the Secret.
-                        maxLength: 253
-                        minLength: 1
-                        type: string
+                  holdsLevel:
+                    type: boolean
+                    description: The operator holds the zone's level, until its clients use HTTPS.
+                  keepsTemplate:
+                    type: boolean
+                    description: Plain HTTP has ended by itself, so the pods keep the template for both
+                      protocols until their image changes.
               console:
                 description: Where the web console is; absent while it is disabled.
                 type: object
@@ -4370,24 +4351,21 @@ spec:
                     type: string
                     enum:
                     - Production
-                  turnedOff:
-                    description: Fields that an applied manifest sets to false, which wins over the profile.
-                    type: array
-                    x-kubernetes-list-type: atomic
-                    items:
-                      enum:
-                      - protectCredentials
-                      - tls.enabled
-                      type: string
                   recoveryKey:
                     enum:
                     - InCluster
                     - Taken
                     - Missing
                     type: string
-                    description: InCluster until 'kubectl onezone take-key' has run, then Taken. Missing
-                      if the Secret with the sealing key was deleted. Absent while the profile has no
-                      key.
+                    description: 'Only release 0.7 writes it: see status.recoveryKey.'
+              recoveryKey:
+                enum:
+                - InCluster
+                - Taken
+                - Missing
+                type: string
+                description: InCluster until 'kubectl onezone take-key' has run, then Taken. Missing if
+                  the Secret with the sealing key was deleted. Absent if the operator has created no key.
               credentials:
                 description: How the zone stores credentials.
                 required:
@@ -4397,9 +4375,6 @@ spec:
                   state:
                     description: plain, converting or protected.
                     type: string
-                  message:
-                    type: string
-                    description: Why that differs from spec.protectCredentials.
               federation:
                 description: The zone's role and lag; absent while it stands alone.
                 required:
@@ -4583,7 +4558,7 @@ spec:
                 description: Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing,
                   Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated,
                   Reconciled, Reconciling and Stalled; once servers report fitness also AllServersFit,
-                  in an imported zone Activated, in a federated one FederationReady, and with the profile's
+                  in an imported zone Activated, in a federated one FederationReady, and with the operator's
                   key RecoveryKeyTaken.
                 type: array
                 x-kubernetes-list-map-keys:

@@ -127,6 +127,8 @@ MEMO_ANNOTATION: Final = f"{GROUP}/memo"
 COPY_ANNOTATION: Final = f"{GROUP}/copy"
 """On a OneZone that was copied from another namespace or name, until it is activated."""
 
+LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
+
 UNSEALED_ANNOTATION: Final = f"{GROUP}/unsealed"
 """On a OneZone that has got the spec of its sealed backup: what was left out, or follows later."""
 
@@ -150,7 +152,7 @@ FENCE_ANY_ANNOTATION: Final = f"{GROUP}/fence-beyond-quorum"
 """On the OneZone, set by users: true fences servers even if the quorum is lost by that."""
 
 BACKUP_ZONE_LABEL: Final = f"{GROUP}/backup-of"
-"""On the pods of backup and import Jobs and on the profile's PVC for backups, instead of the
+"""On the pods of backup and import Jobs and on the default PVC for backups, instead of the
 zone's label, which selects servers."""
 
 BACKUP_LABEL: Final = f"{GROUP}/backup"
@@ -295,12 +297,12 @@ def deposit_secret_name(zone: str) -> str:
 
 
 def sealing_secret_name(zone: str) -> str:
-    """Return the name of the Secret with the profile's keys. The default allowlist permits it."""
+    """Return the name of the Secret with the operator's keys for sealed backups."""
     return f"onezone-{zone}-sealing"
 
 
 def backup_claim_name(zone: str) -> str:
-    """Return the name of the PVC for the profile's backups. The default allowlist permits it."""
+    """Return the name of the default PVC for backups. The default allowlist permits it."""
     return f"onezone-{zone}-backups"
 
 

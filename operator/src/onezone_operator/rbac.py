@@ -48,7 +48,7 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "resources": ["persistentvolumeclaims"],
         "verbs": ["get", "list", "watch", "patch", "delete"],
     },
-    # Only for the backups of zones with spec.profile.
+    # Only for the default PVC of backups.
     {"apiGroups": [""], "resources": ["persistentvolumeclaims"], "verbs": ["create"]},
     {
         "apiGroups": [GROUP],

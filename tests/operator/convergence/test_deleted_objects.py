@@ -12,7 +12,7 @@ from onezone_operator.errors import OperatorError
 from onezone_operator.kube.apply import secret_data
 from onezone_operator.models import inventory
 from tests.operator.support.nodes import HOSTNAME, add_node
-from tests.operator.support.profiles import CLAIM, SECRET, production_zone, sync
+from tests.operator.support.profiles import CLAIM, SECRET, plain_zone, sync
 from tests.operator.support.settling import grown, settle, with_fitness
 
 VOLUME = inventory.VOLUME
@@ -35,7 +35,7 @@ _BUILT = {}
 async def build(*, is_asleep=False):
     """A zone with every kind of object, whose operator has seen it at rest."""
     if not _BUILT:
-        world = await production_zone(**SPEC)
+        world = await plain_zone(**SPEC)
         await run(world, world.says_in_force)
         _BUILT[False] = pickle.dumps(world)
         sync(world, **SPEC, hibernated=True)

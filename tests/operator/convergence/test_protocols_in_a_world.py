@@ -1,30 +1,25 @@
-"""spec.tls changes on a running zone.
+"""A plain zone of 0.7 moves to HTTPS.
 
 The model itself refuses servers that cannot call each other, and calls with the wrong scheme.
 """
 
 import base64
 import contextlib
-import copy
 import re
 from collections.abc import Callable, Iterator
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 
 import pytest
 
 from onezone_operator import naming
-from onezone_operator.config import Allowed, Settings
 from onezone_operator.errors import OperatorError
-from onezone_operator.handlers.reconciler import Reconciler
 from onezone_operator.kube.authority import create_authority, issue_api_certificate
 from onezone_operator.resources.tls import api_hosts
 from tests.operator.support.convergence import check_truth
+from tests.operator.support.former import FORMER, PRESENT, former_zone
 from tests.operator.support.operations import COMPANIONS, EXPOSED
 from tests.operator.support.world import NAMESPACE, ZONE, World
 
-ON, OFF, BOTH = {"enabled": True}, {"enabled": False}, {"enabled": True, "allowHttp": True}
-OWN = ON | {"secretRef": {"name": "onezone-front"}}
-SCHEMES = {"HTTP": ("http",), "Both": ("http", "https"), "HTTPS": ("https",)}
 PASSES_MAX = 200
 
 
@@ -49,10 +44,6 @@ async def tick(world: World) -> None:
         outcome = await world.run_pass()
     if outcome is not None:
         check_truth(world)
-        if world.says_in_force():
-            wanted = world.zone().spec.tls.target
-            assert {world.schemes(it) for it in world.running()} == {SCHEMES[wanted.protocols]}
-            assert {scheme for _, scheme in clients(world)} == {wanted.scheme}
     world.step()
     if ("Service", "zone-console") in world.objects:
         for client, scheme in clients(world):
@@ -84,13 +75,6 @@ async def waiting_for(world: World, reason: str) -> str:
     return status.plan.message
 
 
-async def zone_with(tls: dict, **spec: object) -> World:
-    world = World()
-    await change(world, **{"replicas": 3, "tls": tls, **spec})
-    world.requests.clear()
-    return world
-
-
 def pods(world: World) -> set[str]:
     return {it["metadata"]["uid"] for (kind, _), it in world.objects.items() if kind == "Pod"}
 
@@ -105,151 +89,170 @@ def provide(world: World, hosts: tuple[str, ...]) -> None:
     world.put("Secret", "onezone-front", {"data": data})
 
 
-async def test_there_and_back_in_two_rollouts_each():
-    world = await zone_with(OFF, console=EXPOSED, **COMPANIONS)
-    template = copy.deepcopy(world.objects["StatefulSet", ZONE]["spec"]["template"])
-    await change(world, tls=ON)
-    assert restarts(world) == 6
+async def upgraded(world: World) -> None:
+    """Wait until the level has risen, and only HTTPS is left."""
+    await until(world, lambda: world.says_in_force() and world.zone().api.protocols == "HTTPS")
+    assert (world.level, world.is_level_held, world.zone().api.holds_level) == (9, False, None)
+    assert {scheme for _, scheme in clients(world)} == {"https"}
+
+
+async def test_the_upgrade_is_the_only_rollout():
+    world = await former_zone(console=EXPOSED, **COMPANIONS)
+    world.declare(image=PRESENT)
+    await upgraded(world)
+    await until(world, world.good_locations)
+    assert restarts(world) == 3
     assert world.endpoint == f"https://zone.{NAMESPACE}.svc:2633/RPC2"
-    assert "HTTPS" in world.objects["Ingress", "zone-console"]["metadata"]["annotations"].values()
-    await change(world, tls=OFF)
-    assert restarts(world) == 12
-    assert world.objects["StatefulSet", ZONE]["spec"]["template"] == template
+    assert [location.endswith(".sealed.bck") for location in world.stored] == [True]
+    await change(world, image="oned:0.8.1")
+    assert restarts(world) == 6
+    assert "ALLOW_HTTP" not in world.objects["ConfigMap", "zone-config"]["data"]["oned.conf"]
 
 
-async def test_allow_http_keeps_both_protocols():
-    world = await zone_with(OFF)
-    for tls, total in ((BOTH, 3), (ON, 6), (BOTH, 9), (BOTH | OFF, 12)):
-        await change(world, tls=tls)
-        assert restarts(world) == total
-
-
-@pytest.mark.parametrize("tls", [ON, OFF])
-async def test_a_zone_of_an_earlier_operator_is_not_restarted(tls):
-    world = await zone_with(tls, image="oned:old")
-    del world.objects[naming.KIND, ZONE]["status"]["tls"]
-    await change(world)
-    assert world.zone().status.tls == world.zone().spec.tls.target
-    assert not [it for it in world.requests if it.startswith(("apply", "delete"))]
-
-
-@pytest.mark.parametrize(("start", "goal"), [(OFF, ON), (ON, OFF)])
-async def test_the_spec_is_reverted_or_the_status_lost_at_any_time(start, goal):
-    world = await zone_with(start)
-    world.declare(tls=goal)
-    seen = set()
-    while not world.says_in_force():
+async def test_a_pinned_zone_stays_as_it_is():
+    world = await former_zone()
+    await change(world, tls={"enabled": True})
+    for _ in range(5):
         await tick(world)
+    assert (restarts(world), world.zone().api.protocols, world.backups()) == (0, "HTTP", [])
+    assert world.says_in_force()
+
+
+async def test_a_held_level_keeps_http_and_the_way_back():
+    world = await former_zone(updateStrategy={"holdLevel": True})
+    await change(world, image=PRESENT)
+    assert (world.level, world.zone().api.protocols, world.zone().api.scheme) == (
+        8,
+        "Both",
+        "https",
+    )
+    await change(world, image=FORMER)
+    await change(world, image=PRESENT, updateStrategy={"holdLevel": False})
+    await upgraded(world)
+    assert restarts(world) == 9
+
+
+async def test_a_hold_that_a_person_has_set_is_not_released():
+    world = await former_zone()
+    world.is_level_held = True
+    await change(world, image=PRESENT)
+    assert (world.level, world.is_level_held, world.zone().api.scheme) == (8, True, "https")
+
+
+async def test_the_image_is_reverted_or_the_status_lost_at_any_time():
+    world = await former_zone()
+    world.declare(image=PRESENT)
+    seen = set()
+    while world.level == 8:
         state = (world.zone().api.scheme, world.zone().api.protocols, restarts(world))
         if state not in seen:
             seen.add(state)
-            await change(world.fork(), tls=start)
+            await change(reverted := world.fork(), image=FORMER)
+            assert reverted.level == 8
             forgetful = world.fork()
             del forgetful.objects[naming.KIND, ZONE]["status"]["tls"]
-            await change(forgetful)
-    assert len(seen) > 8
+            await change(forgetful, updateStrategy={"holdLevel": False})
+            await upgraded(forgetful)
+        await tick(world)
+    assert len(seen) >= 6
 
 
-@pytest.mark.parametrize(("start", "goal"), [(OFF, ON), (ON, OFF)])
-async def test_the_operator_is_killed_after_every_write(start, goal):
-    world = await zone_with(start)
-    world.declare(tls=goal)
+async def test_the_operator_is_killed_after_every_write():
+    world = await former_zone()
+    world.declare(image=PRESENT)
     for _ in range(PASSES_MAX):
         trial = world.fork()
         await trial.run_pass()
         calls = list(enumerate(trial.requests, 1))[len(world.requests) :]
-        world.cut_after = next((n for n, it in calls if it.startswith(("apply", "set"))), None)
+        writes = (n for n, it in calls if it.startswith(("apply", "set", "hold")))
+        world.cut_after = next(writes, None)
         await tick(world)
-        if world.says_in_force():
+        if world.level == 9:
             break
-    assert world.says_in_force()
-    assert world.cuts >= 5
-    assert restarts(world) == 6
+    world.cut_after = None
+    await upgraded(world)
+    assert world.cuts >= 4
+    assert restarts(world) == 3
 
 
-async def test_the_zone_is_scaled_in_each_stage():
-    world = await zone_with(OFF)
-    world.declare(tls=ON)
-    for count, replicas in ((1, 5), (4, 3), (5, 5)):
-        await until(world, lambda count=count: restarts(world) >= count)
-        world.declare(replicas=replicas)
-        await until(world, lambda replicas=replicas: len(world.voters()) == replicas)
-    await until(world, world.says_in_force)
-
-
-async def test_a_running_backup_keeps_its_scheme_working():
-    world = await zone_with(OFF)
-    world.declare(tls=ON)
-    await until(world, lambda: restarts(world) == 3)
-    world.run_jobs = lambda: None
-    spec = {"zoneRef": {"name": ZONE}, "storage": {"volume": {"claimName": "onezone-backups"}}}
-    world.put(naming.BACKUP_KIND, "now", {"spec": spec})
-    assert "a running backup" in await waiting_for(world, "ProtocolsSwitching")
-    del world.run_jobs
-    await until(world, world.says_in_force)
-
-
-async def test_the_switch_waits_for_the_level():
-    world = await zone_with(OFF, updateStrategy={"holdLevel": True})
-    world.level = 5
-    world.declare(tls=ON)
-    assert "holdLevel" in await waiting_for(world, "LevelTooLow")
+async def test_a_hibernated_zone_wakes_with_https():
+    world = await former_zone()
+    await change(world, hibernated=True)
+    await change(world, image=PRESENT)
+    world.requests.clear()
+    world.declare(hibernated=False)
+    for _ in range(40):  # Its ENDPOINT can be changed only once it runs.
+        with contextlib.suppress(OperatorError):
+            await world.run_pass()
+        world.step()
+    await upgraded(world)
     assert restarts(world) == 0
-    await change(world, updateStrategy={"holdLevel": False})
 
 
-async def test_a_users_certificate_is_checked_first_and_mounted_until_the_end():
-    world = await zone_with(OFF)
-    world.declare(tls=OWN)
+async def test_a_running_backup_holds_the_level():
+    world = await former_zone()
+    world.run_jobs = lambda: None
+    world.ask_backup("now")
+    await until(world, lambda: world.names("Job"))
+    world.declare(image=PRESENT)
+    await until(world, lambda: world.zone().api.is_https)
+    assert "a running backup" in await waiting_for(world, "ProtocolsSwitching")
+    assert world.level == 8
+    del world.run_jobs
+    await upgraded(world)
+
+
+async def test_backups_go_on_until_the_maintenance_window():
+    windows = [{"schedule": "0 0 29 2 *", "durationMinutes": 60}]
+    world = await former_zone(updateStrategy={"maintenanceWindows": windows})
+    world.declare(image=PRESENT)
+    await waiting_for(world, "MaintenanceWindow")
+    world.ask_backup("now")
+    await until(world, world.good_locations)
+    assert [backup.name for backup in world.backups()] == ["now"]
+
+
+async def test_the_level_waits_for_a_users_certificate():
+    world = await former_zone()
+    world.now = datetime.now(UTC)  # The certificate is issued by the real clock.
+    world.declare(image=PRESENT, tls={"secretRef": {"name": "onezone-front"}})
     assert "no Secret onezone-front" in await waiting_for(world, "ApiCertificateMissing")
     provide(world, ("front.example",))
     assert "not name zone-0.zone-servers" in await waiting_for(world, "ApiCertificateUnusable")
+    assert world.level == 8
     provide(world, api_hosts(world.zone()))
-    world.now = datetime.now(UTC) + timedelta(days=200)  # It was issued by the real clock.
-    await until(world, lambda: "is valid only from" in world.zone().status.plan.message)
-    assert restarts(world) == 0
-    world.now -= timedelta(days=199)
-    await change(world)
-    world.declare(tls=OFF)
-    await until(world, lambda: restarts(world) == 8)
-    assert "onezone-front" in str(world.objects["StatefulSet", ZONE]["spec"])
-    await until(world, world.says_in_force)
-    assert "onezone-front" not in str(world.objects["StatefulSet", ZONE]["spec"])
-    assert world.zone().status.tls.secret_ref is None
+    await upgraded(world)
 
 
-async def test_the_status_cannot_name_a_secret_that_is_not_allowed():
-    world = await zone_with(OFF)
-    forged = {"protocols": "Both", "scheme": "http", "secretRef": {"name": "payments"}}
-    world.objects[naming.KIND, ZONE]["status"]["tls"] = forged
-    settings = Settings(oned_image="oned:1", allowed=Allowed())
-    await Reconciler(world, world, settings, clock=lambda: world.now).run_pass(NAMESPACE, ZONE)
-    assert "status.tls.secretRef" in world.zone().status.plan.message
-
-
-async def test_a_refused_config_holds_the_stage():
-    world = await zone_with(ON)
-    world.declare(tls=OFF, config={"NO_SUCH_SETTING": "1"})
+async def test_a_refused_config_holds_the_stage_and_the_level():
+    world = await former_zone()
+    world.declare(image=PRESENT, config={"NO_SUCH_SETTING": "1"})
     await waiting_for(world, "InvalidConfig")
-    assert (world.zone().api.protocols, restarts(world)) == ("HTTPS", 0)
-    await change(world, config={})
+    assert (world.zone().api.protocols, world.level) == ("HTTP", 8)
+    world.declare(config={})
+    await upgraded(world)
 
 
-async def test_fireedge_holds_the_switch_until_a_users_endpoint_is_changed():
-    world = await zone_with(OFF, **COMPANIONS)
+async def test_fireedge_holds_the_level_until_a_users_endpoint_is_changed():
+    world = await former_zone(**COMPANIONS)
     world.endpoint = "http://front.example:2633/RPC2"
-    world.declare(tls=ON | {"dnsNames": ["front.example"]})
+    world.declare(image=PRESENT, tls={"dnsNames": ["front.example"]})
     assert "onezone update 0" in await waiting_for(world, "EndpointUnusable")
-    assert (world.zone().api.protocols, world.endpoint[:12]) == ("Both", "http://front")
+    assert world.level == 8
     world.endpoint = "https://front.example:2633/RPC2"
-    await until(world, world.says_in_force)
+    await upgraded(world)
 
 
-async def test_a_container_that_restarted_with_another_config_holds_the_switch():
-    world = await zone_with(BOTH)
-    live = world.objects["Pod", "zone-1"]
-    live["config"] = live["config"].replace(', ALLOW_HTTP = "yes"', "")
-    world.declare(tls=OFF)
-    assert "zone-1" in await waiting_for(world, "ProtocolsSwitching")
-    world.kill_pod("zone-1")
-    await until(world, world.says_in_force)
+@pytest.mark.parametrize("is_standby", [False, True])
+async def test_the_operator_follows_a_level_that_it_could_not_hold(is_standby):
+    world = await former_zone()
+    world.is_standby = is_standby
+    world.declare(image=PRESENT)
+    for _ in range(60):
+        await world.run_pass()
+        assert not (is_standby and world.is_level_held)
+        world.is_level_held = False
+        world.step()
+        if restarts(world) < 3 and world.zone().api.holds_level:
+            world.is_level_held = True
+    assert (world.level, world.zone().api.protocols, restarts(world)) == (9, "HTTPS", 3)

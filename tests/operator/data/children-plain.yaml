@@ -104,7 +104,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: abd20c86c718e623
+    onezone.dev/desired: 04d9112bd9e1a5f3
 data:
   oned.conf: |
     # Made by onezone-operator from the OneZone zone; changes made here are undone.
@@ -123,6 +123,7 @@ data:
     ]
     PEER = [ LISTEN_ADDRESS = "0.0.0.0", PORT = 2635, DIRECTORY = "/etc/one/peers" ]
     ADMIN = [ LISTEN_ADDRESS = "0.0.0.0", PORT = 2636 ]
+    API_TLS = [ CERTIFICATE = "/etc/one/tls/tls.crt", KEY = "/etc/one/tls/tls.key", CA = "/etc/one/tls/ca.crt" ]
     RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader zone-leader 2633" ]
     RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower zone-leader 2633" ]
   bootstrap: ''
@@ -312,7 +313,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: 4b54eb55c6a152fc
+    onezone.dev/desired: d7d20aced03ed77c
 spec:
   serviceName: zone-servers
   replicas: 3
@@ -338,7 +339,7 @@ spec:
         app.kubernetes.io/managed-by: onezone-operator
         onezone.dev/zone: zone
       annotations:
-        onezone.dev/config: 6eef1d4256dc86bb
+        onezone.dev/config: 365f68097322f8b4
     spec:
       serviceAccountName: zone
       automountServiceAccountToken: false
@@ -389,11 +390,11 @@ spec:
         - name: ONED_SERVER_NAME
           value: $(ONED_POD_NAME)
         - name: ONED_SERVER_ENDPOINT
-          value: http://$(ONED_POD_NAME).zone-servers.front.svc:2633/RPC2
+          value: https://$(ONED_POD_NAME).zone-servers.front.svc:2633/RPC2
         - name: ONED_SERVER_PEER
           value: $(ONED_POD_NAME).zone-servers.front.svc:2635
         - name: ONED_ZONE_ENDPOINT
-          value: http://zone.front.svc:2633/RPC2
+          value: https://zone.front.svc:2633/RPC2
         - name: ONED_BOOTSTRAP
           valueFrom:
             configMapKeyRef:
@@ -478,11 +479,11 @@ spec:
         - name: ONED_SERVER_NAME
           value: $(ONED_POD_NAME)
         - name: ONED_SERVER_ENDPOINT
-          value: http://$(ONED_POD_NAME).zone-servers.front.svc:2633/RPC2
+          value: https://$(ONED_POD_NAME).zone-servers.front.svc:2633/RPC2
         - name: ONED_SERVER_PEER
           value: $(ONED_POD_NAME).zone-servers.front.svc:2635
         - name: ONED_ZONE_ENDPOINT
-          value: http://zone.front.svc:2633/RPC2
+          value: https://zone.front.svc:2633/RPC2
         - name: ONED_BOOTSTRAP
           valueFrom:
             configMapKeyRef:
@@ -582,6 +583,9 @@ spec:
           readOnly: true
         - name: tmp
           mountPath: /tmp
+        - name: tls
+          mountPath: /etc/one/tls
+          readOnly: true
         - name: ssh
           mountPath: /etc/one/ssh
           readOnly: true
@@ -602,6 +606,10 @@ spec:
       - name: peers
         secret:
           secretName: zone-peers
+          defaultMode: 288
+      - name: tls
+        secret:
+          secretName: zone-tls
           defaultMode: 288
       - name: ssh
         secret:

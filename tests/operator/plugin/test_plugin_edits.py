@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from onezone_operator import naming
-from onezone_operator.models.profile import LAST_APPLIED
+from onezone_operator.naming import LAST_APPLIED
 from onezone_operator.plugin import edits
 from onezone_operator.plugin.syncs import build_advice
 

@@ -6,7 +6,7 @@ import pytest
 
 from onezone_operator.kube.apply import secret_data
 from onezone_operator.kube.sealing_keys import create_recovery_key
-from tests.operator.support.profiles import SECRET, production_zone
+from tests.operator.support.profiles import SECRET, plain_zone
 from tests.operator.support.settling import settle
 
 KUBECTL = """#!/bin/bash
@@ -31,7 +31,7 @@ async def world(server, tmp_path, monkeypatch):
     (tmp_path / "kubectl").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     if not _BUILT:
-        _BUILT.append(await production_zone())
+        _BUILT.append(await plain_zone())
     server.world, server.writable = (world := _BUILT[0].fork()), {"Secret"}
     world.before = values(world)
     (tmp_path / "zone.key").write_bytes(world.secret(SECRET)["recovery_key"])

@@ -4,24 +4,25 @@ import pytest
 import yaml
 
 from oned.storage.sealed.keys import RecoveryKey, SealingKey
-from onezone_operator import naming
 from onezone_operator.kube.apply import secret_data
+from tests.operator.support.profiles import SECRET
 
 
 @pytest.fixture(autouse=True)
 def writable(server):
-    server.writable = {naming.KIND, "Secret"}
+    server.writable = {"Secret"}
+    del server.world.objects["Secret", SECRET]["data"]["recovery_key"]
 
 
 def sealing_key(server, directory) -> SealingKey:
-    secret = server.world.objects["Secret", server.world.zone().spec.sealing.secret_ref.name]
+    secret = server.world.objects["Secret", SECRET]
     ((name, content),) = secret_data(secret).items()
     (directory / name).write_bytes(content)
     return SealingKey.read(directory / "sealing_key")
 
 
 async def test_a_new_key_stays_local_and_is_replaced_only_on_request(server, run, tmp_path):
-    result = await run("seal", "zone", "--new-key", "first")
+    result = await run("seal", "zone", "--new-key", "first", "--replace")
     assert result.exit_code == 0, result.output
     assert "AGE-SECRET" not in result.output
     assert (tmp_path / "first").stat().st_mode & 0o777 == 0o600
@@ -38,7 +39,7 @@ async def test_a_new_key_stays_local_and_is_replaced_only_on_request(server, run
 async def test_a_key_of_onedb_may_have_passed_through_windows(server, run, tmp_path, encoding):
     key = RecoveryKey.generate()
     (tmp_path / "key").write_text(key.text(), encoding=encoding, newline="\r\n")
-    await run("seal", "zone", "--recovery-key", "key")
+    await run("seal", "zone", "--recovery-key", "key", "--replace")
     assert [sealing_key(server, tmp_path)] == key.sealing_keys()
 
 

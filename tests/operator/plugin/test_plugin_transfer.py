@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.operator.support.profiles import CLAIM, production_zone
+from tests.operator.support.profiles import CLAIM, plain_zone
 from tests.operator.support.sealing import SealedWorld, empty_cluster
 
 KUBECTL = """#!/bin/bash
@@ -28,7 +28,7 @@ async def world(server, tmp_path, monkeypatch) -> SealedWorld:
     (tmp_path / "kubectl").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     if not _BUILT:
-        _BUILT.append(await production_zone())
+        _BUILT.append(await plain_zone())
     server.world, server.writable = _BUILT[0].fork(), {"Pod", "Job", "PersistentVolumeClaim"}
     return server.world
 

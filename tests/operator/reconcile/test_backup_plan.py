@@ -200,7 +200,7 @@ def test_the_jobs_pod_is_confined_and_no_server(storage):
     selector = build_zone().name
     assert "onezone.dev/zone" not in labels
     assert labels.get("app.kubernetes.io/instance") != selector
-    assert "http://zone-1.zone-servers.front.svc:2633/RPC2" in container["command"]
+    assert "https://zone-1.zone-servers.front.svc:2633/RPC2" in container["command"]
     assert "--verify" in container["command"]
     # A CNI plugin admits a new pod only after a moment.
     assert {"name": "ONE_REACH_SECONDS", "value": "15"} in container["env"]

@@ -31,7 +31,7 @@ from tests.operator.support.facts import NOW, build_pod, build_reports, build_zo
 
 SECRET = build_zone(tls={"enabled": True, "secretRef": {"name": "ours"}})
 ISSUER = build_zone(tls={"enabled": True, "issuerRef": {"name": "internal"}})
-HTTP = build_zone()
+HTTP = build_zone(image="oned:0.7.0", status={"tls": {"protocols": "HTTP", "scheme": "http"}})
 
 
 def reports(*, peer=None, api=None, **changes):
@@ -246,16 +246,13 @@ class TestAuthority:
     def test_issues_when_all_trust_it(self):
         told = reports(peer=self.BOTH, api=self.BOTH)
         assert step_of(OWN, self.announced(told=told)) == PromoteAuthority("coming")
-        assert step_of(HTTP, self.announced(HTTP, told=reports(peer=self.BOTH))) == (
-            PromoteAuthority("coming")
-        )
 
     def test_clients_get_time(self):
         told = reports(peer=self.BOTH, api=self.BOTH)
         step = step_of(OWN, self.announced(seconds=3599, told=told))
         assert step.reason == "ClientsLearnAuthority"
-        quick = self.announced(HTTP, seconds=0, told=reports(peer=self.BOTH))
-        assert step_of(HTTP, quick) == PromoteAuthority("coming")
+        quick = self.announced(SECRET, seconds=0, told=reports(peer=self.BOTH))
+        assert step_of(SECRET, quick) == PromoteAuthority("coming")
 
     def test_old_one_is_trusted_while_it_is_shown(self):
         api = ReportedCertificate("api")

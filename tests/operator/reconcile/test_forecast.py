@@ -46,7 +46,7 @@ def essence(step):
 
 
 async def facts_of(world: World) -> tuple[OneZone, ObservedZone]:
-    zone = world.zone()
+    zone = world.zone().with_defaults()
     spec = zone.spec.model_copy(update={"image": zone.spec.image or "oned:1"})
     zone = zone.model_copy(update={"spec": spec})
     observed = (await observe_kubernetes(world, zone)).zone

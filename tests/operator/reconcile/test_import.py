@@ -38,7 +38,7 @@ S3 = IMPORT | {
 FINDING = {"severity": "unsupported", "kind": "HOST", "id": 7, "name": "esx", "problem": "vcenter"}
 
 
-async def settle(world, passes=8):
+async def settle(world, passes=10):
     """Reconcile, and return what the zone then waits for."""
     for _ in range(passes):
         await world.run_pass()

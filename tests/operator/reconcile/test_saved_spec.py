@@ -34,7 +34,7 @@ def inherited(saved, live, **options):
         ("replicas", 5, 1, 1),
         ("tls", ISSUED, {"dnsNames": ["a"]}, ISSUED | {"dnsNames": ["a"]}),
         ("tls", ISSUED, OWN, OWN),
-        ("tls", ISSUED, {"enabled": False}, {"enabled": False}),
+        ("tls", ISSUED, {"enabled": False}, ISSUED | {"enabled": False}),
         ("endpoint", SPEC["endpoint"], {"type": "ClusterIP"}, {"type": "ClusterIP"}),
         ("backup", SPEC["backup"], {"storage": VOLUME}, SPEC["backup"] | {"storage": VOLUME}),
         ("config", {"A": 1, "B": {"X": 1}}, {"B": {"Y": 2}}, {"A": 1, "B": {"Y": 2}}),

@@ -56,7 +56,7 @@ def test_healthy_zone():
     assert status.observed_generation == 3
     assert status.zone_uuid == UUID
     assert [server.role for server in status.servers] == ["leader", "follower", "follower"]
-    assert status.endpoint == "http://zone.front.svc:2633/RPC2"
+    assert status.endpoint == "https://zone.front.svc:2633/RPC2"
     assert status.selector.startswith("app.kubernetes.io/component=oned,")
 
 
@@ -191,7 +191,7 @@ def test_address_of_the_load_balancer_is_the_endpoint():
         "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.10"}]}},
     }
     observed = replace(observed, objects={**observed.objects, ("Service", "zone"): service})
-    assert status_of(zone, observed).endpoint == "http://192.0.2.10:2633/RPC2"
+    assert status_of(zone, observed).endpoint == "https://192.0.2.10:2633/RPC2"
 
 
 @pytest.mark.parametrize(("lag", "shown"), [(0, 0), (63, 0), (64, 64), (65, 128), (5000, 8192)])

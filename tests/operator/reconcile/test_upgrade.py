@@ -7,9 +7,10 @@ import pytest
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedStatefulSet, ReportedLevel
 from onezone_operator.models.status import LevelStatus
+from onezone_operator.models.version import Version
 from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.servers import upgrade
-from onezone_operator.reconcile.servers.upgrade import Version, hold_image, plan_held_image
+from onezone_operator.reconcile.servers.upgrade import hold_image, plan_held_image
 from onezone_operator.reconcile.steps import ApplyObjects, RegisterMember, Wait
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
 from tests.operator.support.world import World

@@ -61,7 +61,7 @@ async def test_objects_and_status_follow_the_spec():
     assert await settle(world, console=EXPOSED) == {"Service", "Ingress"}
     assert world.zone().status.console.url == "http://cloud.example/console/"
     assert await settle(world, console={}) == {"Service"}
-    assert world.zone().status.console.url == "http://zone-console.front.svc:2633/console/"
+    assert world.zone().status.console.url == "https://zone-console.front.svc:2633/console/"
     assert await settle(world, console={"enabled": False}) == set()
     assert world.zone().status.console is None
 

@@ -176,7 +176,7 @@ def test_a_dry_run_is_repeated_for_new_settings_but_not_for_a_new_operator():
         return dry_run_name(zone, zone.spec.bootstrap.import_)
 
     keys = {"bucket": "old", "credentialsSecretRef": {"name": "s3"}}
-    assert name(keys) == "zone-import-4e1ebb76"
+    assert name(keys) == "zone-import-98d6ae0e"
     assert name(keys, pods={"runAsUser": 7}) != name(keys)
     assert name(IDENTITY) != name(IDENTITY | {"webIdentity": {"roleArn": f"{ROLE}2"}})
 

@@ -16,7 +16,7 @@ from onezone_operator.resources.metadata import digest
 from onezone_operator.resources.pod import build_pod_template
 from tests.operator.support.facts import build_zone
 from tests.operator.support.settling import grow, settle
-from tests.operator.support.specs import SPECS
+from tests.operator.support.specs import PINNED
 from tests.operator.support.world import World
 
 
@@ -71,7 +71,7 @@ def test_the_probe_fails_without_a_server():
 
 def test_the_former_startup_keeps_the_hash_that_is_stored_on_pods():
     history = yaml.safe_load((Path(__file__).parents[1] / "data/templates.yaml").read_text())
-    templates = {name: build_pod_template(build_zone(**spec)) for name, spec in SPECS.items()}
+    templates = {name: build_pod_template(build_zone(**spec)) for name, spec in PINNED.items()}
     former = {name: digest(startup.with_former_startup(it)) for name, it in templates.items()}
     assert former == history[1]["templates"]
 

@@ -15,13 +15,13 @@ import yaml
 from onezone_operator.resources.metadata import digest
 from onezone_operator.resources.pod import build_pod_template
 from tests.operator.support.facts import build_zone
-from tests.operator.support.specs import SPECS
+from tests.operator.support.specs import PINNED
 
 HISTORY = Path(__file__).parents[1] / "data" / "templates.yaml"
 
 
 def present() -> dict[str, str]:
-    return {name: digest(build_pod_template(build_zone(**spec))) for name, spec in SPECS.items()}
+    return {name: digest(build_pod_template(build_zone(**spec))) for name, spec in PINNED.items()}
 
 
 def test_the_template_is_the_one_of_the_last_entry():

@@ -21,7 +21,7 @@ ISSUED = ObservedApiCertificate(
 
 
 def observe(zone=OWN, **changes):
-    changes.setdefault("api_certificate", ISSUED if zone.spec.tls.enabled else None)
+    changes.setdefault("api_certificate", ISSUED)
     return build_observed(zone, **changes)
 
 

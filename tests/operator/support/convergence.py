@@ -194,7 +194,7 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
         configured |= {(kind, "zone-fireedge") for kind in ("Deployment", "Service", "ConfigMap")}
         configured |= {(kind, "zone-oneflow") for kind in ("StatefulSet", "Service", "ConfigMap")}
         configured.add(("Secret", "zone-service-keys"))
-    optional = configured | _https_objects(world) | _policies(world) | _console(world)
+    optional = configured | _policies(world) | _console(world)
     assert objects == _objects(names, pods) | optional
     assert set(world.disks) == names
     assert all(disk.initialised for disk in world.disks.values())
@@ -215,6 +215,9 @@ def _objects(names: set[str], pods: set[str]) -> set[tuple[str, str]]:
         ("Secret", "zone-ca"),
         ("Secret", "zone-peers"),
         ("Secret", "zone-ssh"),
+        ("Secret", "zone-tls"),
+        ("Secret", "zone-deposit"),
+        ("Secret", "onezone-zone-sealing"),
         ("ServiceAccount", "zone"),
         ("Role", "zone"),
         ("RoleBinding", "zone"),
@@ -228,10 +231,6 @@ def _objects(names: set[str], pods: set[str]) -> set[tuple[str, str]]:
         *(("Pod", name) for name in pods),
         *(("PersistentVolumeClaim", f"data-{name}") for name in names),
     }
-
-
-def _https_objects(world: World) -> set[tuple[str, str]]:
-    return {("Secret", "zone-tls")} if world.zone().spec.tls.enabled else set()
 
 
 def _console(world: World) -> set[tuple[str, str]]:
@@ -259,13 +258,10 @@ def _check_certificates(world: World, names: set[str]) -> None:
     assert set(peers) == {naming.AUTHORITY_KEY, naming.ONE_KEY, *files}
     # Encrypted values must stay readable, so the key is kept with the password.
     assert peers[naming.ONE_KEY] == world.objects[("Secret", "zone-auth")]["data"][naming.ONE_KEY]
-    secrets = [peers]
-    if world.zone().spec.tls.enabled:
-        secrets.append(world.objects[("Secret", "zone-tls")]["data"])
-    for data in secrets:
+    for data in (peers, world.objects[("Secret", "zone-tls")]["data"]):
         assert data[naming.AUTHORITY_KEY] == authority["data"]["tls.crt"]
     told = {each.name for each in world.zone().status.certificates}
-    assert told == ({"authority", "peers", "api"} if len(secrets) > 1 else {"authority", "peers"})
+    assert told == {"authority", "peers", "api"}
 
 
 def _check_route(world: World) -> None:
@@ -321,7 +317,8 @@ def _check_status(world: World) -> None:
         "ConfigInSync": "True",
         "VolumesInSync": "False" if zone.spec.storage.storage_class_name else "True",
         "CertificatesReady": "True",
-        "BackupReady": "Unknown" if zone.spec.backup is None else "True",
+        "BackupReady": "Unknown" if zone.spec.backup.suspend else "True",
+        "RecoveryKeyTaken": "False",
         "Paused": "False",
         "Hibernated": "False",
         "Reconciled": str(not zone.spec.storage.storage_class_name),

@@ -7,6 +7,7 @@ from typing import Any
 from onezone_operator.models.nodes import HOSTNAME
 from onezone_operator.models.observed import (
     Member,
+    ObservedApiCertificate,
     ObservedAuthority,
     ObservedPeers,
     ObservedPod,
@@ -20,6 +21,7 @@ from onezone_operator.models.placement import Placement
 from onezone_operator.reconcile.objects.console import wants_ready_only
 from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.console import build_console
+from onezone_operator.resources.tls import api_hosts
 
 NOW = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)
 UUID = "7e1f2f5c-5a3f-4a0a-9c3e-0d8a5a0f3b11"
@@ -126,6 +128,14 @@ def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZ
         objects=objects,
         authority=ObservedAuthority(UUID, True, "fingerprint"),
         has_credentials=True,
+        api_certificate=ObservedApiCertificate(
+            fingerprint="api",
+            not_before=NOW - timedelta(days=80),
+            not_after=NOW + timedelta(days=700),
+            names=frozenset(api_hosts(zone)),
+            trusted=("fingerprint",),
+            is_of_authority=True,
+        ),
         certificates={f"zone-{each}": NOW + timedelta(days=700) for each in range(9)},
         peers=ObservedPeers(
             trusted=("fingerprint",),

@@ -1,11 +1,11 @@
-"""OneZones with the profile, as an API server stores them after each kind of write."""
+"""OneZones, as an API server stores them after each kind of write."""
 
 import copy
 import json
 from typing import Any
 
 from onezone_operator.models.crd import build_crd
-from onezone_operator.models.profile import LAST_APPLIED
+from onezone_operator.naming import LAST_APPLIED
 from tests.operator.support.sealing import SealedWorld
 from tests.operator.support.settling import settle
 
@@ -51,9 +51,9 @@ def sync(world: SealedWorld, **spec: Any) -> None:
     world.touch(live)
 
 
-async def production_zone(**spec: Any) -> SealedWorld:
-    """Return a zone with the profile that has taken its first backup."""
+async def plain_zone(**spec: Any) -> SealedWorld:
+    """Return a zone of one server that has taken its first backup."""
     world = SealedWorld()
-    sync(world, **{"replicas": 1, **PROFILE, **spec})
+    sync(world, **{"replicas": 1, **spec})
     await settle(world)
     return world

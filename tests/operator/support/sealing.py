@@ -117,5 +117,5 @@ def empty_cluster(
     world.put_secret("onezone-recovery", recovery_key=key)
     world.put_secret("onezone-s3", AWS_ACCESS_KEY_ID="id")
     source = {"location": [*lost.files][-1], "storage": BUCKET, **KEY_REFERENCE, **(restore or {})}
-    world.declare(bootstrap={"restore": source}, **spec)
+    world.put("OneZone", "zone", {"spec": {"bootstrap": {"restore": source}, **spec}})
     return world

@@ -22,7 +22,8 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 from onezone_operator.models.quantity import amount
-from onezone_operator.reconcile.servers.upgrade import FLOOR, Version
+from onezone_operator.models.version import Version
+from onezone_operator.reconcile.servers.upgrade import FLOOR
 from onezone_operator.zone.interface import ApiAddress
 from tests.operator.support.certificates import Certificates, check_acceptance, run_kubelet
 from tests.operator.support.cluster import NAMESPACE, ZONE, Cluster, Disk, ViolationError
@@ -82,8 +83,7 @@ class Servers(Cluster):
     """Ticks for which servers of 0.8 or later keep a zone below ``FLOOR`` closed."""
     data_migrations: tuple[str, ...] = ()
     is_level_held: bool = False
-    protection: str = "plain"
-    protection_refusal: str = ""
+    protection: str = "protected"
     zone_id: int = 0
     """100 once the zone has joined a federation."""
     place: ReportedFederation | None = None
@@ -237,6 +237,8 @@ class Servers(Cluster):
     def schemes(self, name: str) -> tuple[str, ...]:
         """What a server's API port takes. The first one is in its endpoint."""
         config = self.objects.get(("Pod", name), {}).get("config", "")
+        if self.level > FLOOR:
+            return ("https",)
         if "ALLOW_HTTP" in config:
             return ("http", "https")
         return ("https",) if "API_TLS" in config else ("http",)
@@ -438,16 +440,6 @@ class Servers(Cluster):
         self._begin("release the leader", writes=True)
         self._check_call(address, session)
         self.kept = {}
-        self._end()
-
-    async def protect_credentials(self, address: ApiAddress, session: str) -> None:
-        self._begin("protect the credentials", writes=True)
-        self._check_call(address, session)
-        if self.is_standby:
-            raise ViolationError("a zone was asked to protect its credentials before it can")
-        if self.protection_refusal:
-            raise ZoneRefused(self.protection_refusal)
-        self.protection = "protected"
         self._end()
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:

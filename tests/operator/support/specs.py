@@ -63,3 +63,6 @@ SPECS = {
         "logLevel": "debug",
     },
 }
+
+PINNED = SPECS | {"plain": {"status": {"tls": {"protocols": "HTTP", "scheme": "http"}}}}
+"""The same zones, as long as they keep an image of 0.7."""

@@ -126,10 +126,10 @@ class World(Backups):
                 raise ViolationError("a server starts before the import was approved")
 
     def declare(self, **spec: Any) -> None:
-        """Create the OneZone, or change its spec."""
+        """Create the OneZone, or change its spec. It takes scheduled backups only if asked to."""
         live = self.objects.get((naming.KIND, ZONE))
         if live is None:
-            self.put(naming.KIND, ZONE, {"spec": spec})
+            self.put(naming.KIND, ZONE, {"spec": {"backup": {"suspend": True}, **spec}})
             return
         live["spec"] = {**live["spec"], **spec}
         self.touch(live)

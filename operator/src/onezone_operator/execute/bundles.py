@@ -143,7 +143,7 @@ class Bundles:
         }
         if zone.spec.tls.is_own:  # Otherwise no client trusts the CA, and a new one will do.
             own["ca"] = await self._data(naming.authority_secret_name(zone.name))
-        if zone.has_profile_key:
+        if zone.has_default_key:
             own["sealing"] = await self._data(naming.sealing_secret_name(zone.name))
         spec = saved_spec.complete(live, zone.unsealed.when_active if zone.unsealed else {})
         objects = [
@@ -187,7 +187,7 @@ class Bundles:
             if kind == saved_spec.CLAIM and await self._find(kind, name) is None
         ]
         inheritance = saved_spec.inherit(zone, live, bundle, missing_claims=missing)
-        effective = inheritance.final.with_profile(inheritance.profile)
+        effective = inheritance.final.with_defaults(inheritance.profile)
         if refusal := saved_spec.find_refusal(effective, self.observed):
             raise Invalid(f"{refusal}. {saved_spec.ADVICE}")
         await self._check_one_key(inheritance.final, bundle)
@@ -245,7 +245,7 @@ class Bundles:
         retained = {naming.ssh_secret_name(zone.name): bundle.own.get("ssh", {})}
         if final.spec.credentials_secret_ref is None:
             retained[final.auth_secret_name] = auth
-        if final.has_profile_key:
+        if final.has_default_key:
             retained[naming.sealing_secret_name(zone.name)] = bundle.own.get("sealing", {})
         for name, data in retained.items():
             live = await self._find("Secret", name)

@@ -40,7 +40,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.placement import read_placement
 from onezone_operator.reconcile.copies import MarkCopy
 from onezone_operator.reconcile.objects.patches import PatchObject
-from onezone_operator.reconcile.protection import ProtectCredentials
 from onezone_operator.reconcile.sealing_steps import BundleStep
 from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
@@ -343,12 +342,6 @@ class Executor:
         """
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.hold_level(address, session, held=step.is_held)
-
-    @_do.register
-    async def _protect_credentials(self, step: ProtectCredentials) -> None:
-        """Tell the leader to hash and encrypt the zone's stored credentials."""
-        address, session, _ = await self._confirm_leader(step.leader)
-        await self.zone_api.protect_credentials(address, session)
 
     @_do.register
     async def _set_zone_endpoint(self, step: SetZoneEndpoint) -> None:

@@ -7,6 +7,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.allowlist import plan_not_allowed
 from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.quorum import diagnose
+from onezone_operator.reconcile.servers.upgrade import FLOOR, zone_level
 from onezone_operator.zone.interface import ApiAddress
 
 
@@ -24,14 +25,16 @@ def find_leader(
 ) -> tuple[str, ApiAddress] | None:
     """Return the name and API address of the zone's leader.
 
-    Return None if no leader with a pod address is known, or the operator's allowlist refuses the
-    zone's spec.
+    Return None if no leader with a pod address is known, the operator's allowlist refuses the
+    zone's spec, or the status does not have the scheme to use yet.
     """
-    if plan_not_allowed(zone, observed):
+    if zone.status.tls is None or plan_not_allowed(zone, observed):
         return None
     leader = diagnose(observed, zone_uuid=zone_uuid(zone, observed)).leader
     pod = observed.pod(leader.name) if leader is not None else None
     if leader is None or pod is None or pod.address is None:
+        return None
+    if not zone.api.is_https and (zone_level(zone, observed) or 0) > FLOOR:
         return None
     host = naming.server_host(zone.name, zone.namespace, leader.name)
     trusted = credentials.authority if zone.api.is_https else None

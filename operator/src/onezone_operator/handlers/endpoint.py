@@ -1,4 +1,4 @@
-"""Reads the zone's ENDPOINT attribute while its API serves both HTTP and HTTPS."""
+"""Reads the zone's ENDPOINT attribute while it may still be a URL of plain HTTP."""
 
 from dataclasses import replace
 
@@ -15,10 +15,12 @@ async def observe_endpoint(
 ) -> ObservedZone:
     """Return ``observed`` with the ENDPOINT that the leader reports, or with the call's error.
 
-    It is unchanged unless both protocols are served, and an active leader can be called. An answer
-    also proves that the current scheme works.
+    It is read while both protocols are served, and after a restore, which may bring an old one.
+    An answer also proves that the current scheme works.
     """
-    if zone.api.protocols != "Both" or credentials is None:
+    is_restored = zone.restore or any(task.spec.type == "Restore" for task in observed.tasks)
+    is_settled = zone.status.holds("Reconciled") and zone.status.holds("Activated")
+    if not (zone.api.protocols == "Both" or (is_restored and not is_settled)) or not credentials:
         return observed
     if (leader := find_active_leader(zone, observed, credentials)) is None:
         return observed

@@ -262,7 +262,7 @@ class FixtureReconciler:
         if (raw := await read_zone(self.kube, namespace, name)) is None:
             return Outage(f"There is no OneZone {name}", is_final=True)
         try:
-            zone = OneZone.model_validate(raw).with_profile()
+            zone = OneZone.model_validate(raw).with_defaults()
         except ValidationError:
             return Outage(f"OneZone {name} is unreadable")
         if (obstacle := outage.find_zone_outage(zone)) is not None:

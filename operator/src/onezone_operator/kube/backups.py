@@ -47,8 +47,8 @@ async def read_backup_facts(
 async def lacks_backup_volume(
     kube: KubeApi, zone: OneZone, backups: Sequence[OneZoneBackup]
 ) -> bool:
-    """Return True if the zone has backups, and the profile's PVC is wanted but does not exist."""
-    if not (zone.has_profile_volume and any(backup.zone == zone.name for backup in backups)):
+    """Return True if the zone has backups, and the default PVC is wanted but does not exist."""
+    if not (zone.has_default_volume and any(backup.zone == zone.name for backup in backups)):
         return False
     try:
         await kube.get("PersistentVolumeClaim", zone.namespace, naming.backup_claim_name(zone.name))
@@ -60,8 +60,8 @@ async def lacks_backup_volume(
 async def is_backup_volume_deleted(
     kube: KubeApi, zone: OneZone, backups: Sequence[OneZoneBackup]
 ) -> bool:
-    """Return True if the profile's PVC is deleted, and only the pods of finished Jobs keep it."""
-    if not (zone.has_profile_volume and backups):
+    """Return True if the default PVC is deleted, and only the pods of finished Jobs keep it."""
+    if not (zone.has_default_volume and backups):
         return False
     name = naming.backup_claim_name(zone.name)
     try:
@@ -193,6 +193,11 @@ def _job(live: Manifest, pods: list[Manifest]) -> ObservedJob:
         trouble=_trouble(newest),
         uid=metadata.get("uid", ""),
         generation=(metadata.get("annotations") or {}).get(naming.GENERATION_ANNOTATION, ""),
+        uses_http=any(
+            word.startswith("http://")
+            for container in live["spec"]["template"]["spec"]["containers"]
+            for word in container.get("command", ())
+        ),
     )
 
 

@@ -3,7 +3,6 @@
 import sys
 from typing import Any
 
-from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 
 _SHARED_LENGTH = 64
@@ -12,13 +11,9 @@ _SHARED_LENGTH = 64
 def compacted(live: Manifest) -> Manifest:
     """Return a deep copy of an object, with its keys and short strings interned.
 
-    ``managedFields`` is removed, also from ``live``, except what server-side apply has recorded on
-    a OneZone: its profile needs that. A Node loses most of its status.
+    ``managedFields`` is removed, also from ``live``. A Node loses most of its status.
     """
-    entries = live["metadata"].pop("managedFields", None) or ()  # half of an object's size
-    if live.get("kind") == naming.KIND:
-        if applied := [entry for entry in entries if entry.get("operation") == "Apply"]:
-            live["metadata"]["managedFields"] = applied
+    live["metadata"].pop("managedFields", None)  # half of an object's size
     if "nodeInfo" in (live.get("status") or {}):  # List items do not name their kind.
         live = _trim_node(live)
     return {sys.intern(key): _copy(value) for key, value in live.items()}

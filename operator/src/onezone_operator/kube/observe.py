@@ -56,7 +56,7 @@ from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY, policy_names
 from onezone_operator.resources.sealing import SEALING_VOLUME
 from onezone_operator.resources.services import slice_names
-from onezone_operator.resources.tls import api_secret_name, read_pod_tls
+from onezone_operator.resources.tls import api_secret_name, read_protocols
 
 _VOLUME = "PersistentVolumeClaim"
 _RESIZE_CONDITIONS = frozenset(
@@ -134,9 +134,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
     objects |= await read_companion_objects(kube, zone) | await observe_spare_slice(kube, zone)
     authority_secret = objects.get(("Secret", naming.authority_secret_name(zone.name)))
     peers_secret = objects.get(("Secret", naming.peers_secret_name(zone.name)))
-    tls_secret = (
-        objects.get(("Secret", api_secret_name(zone))) if zone.has_api_certificate else None
-    )
+    tls_secret = objects.get(("Secret", api_secret_name(zone)))
     credentials = _credentials(objects.get(("Secret", zone.auth_secret_name)), tls_secret)
     statefulset = objects.get(("StatefulSet", zone.name))
     route = objects.get(("EndpointSlice", naming.leader_slice_name(zone.name)))
@@ -152,9 +150,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
             api_secret_name(zone),
             None if tls_secret is None else secret_data(tls_secret),
             secret_data(authority_secret),
-        )
-        if zone.has_api_certificate
-        else None,
+        ),
         statefulset=None if statefulset is None else _statefulset(statefulset),
         pods=tuple(parse_pod(each) for each in sorted(pods, key=_name)),
         volumes=tuple(_volume(each) for each in sorted(volumes, key=_name)),
@@ -171,7 +167,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         token=await observe_token(kube, zone),
         label_patches=await observe_label_patches(kube, zone, volumes),
         unprotected=_unprotected(zone, objects, volumes),
-        sealing=await observe_sealing(kube, zone, tasks),
+        sealing=await observe_sealing(kube, zone, tasks, backups),
         keys=observe_keys(zone, objects),
         nodes=await observe_nodes(kube, zone.namespace),
         volume_affinity=await observe_volume_affinity(
@@ -179,7 +175,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         ),
     )
     sealing = naming.sealing_secret_name(zone.name)
-    if zone.has_profile_key and (secret := await read_secret(kube, zone, sealing)):
+    if zone.has_default_key and (secret := await read_secret(kube, zone, sealing)):
         objects["Secret", sealing] = secret
     return Observation(carry_revisions(zone, observed), credentials, copy_keys(zone, objects))
 
@@ -301,12 +297,11 @@ def _zone_of(live: Manifest) -> str:
 def _object_keys(zone: OneZone) -> list[ObjectKey]:
     """Return the kind and name of each object of the zone that is read by name."""
     name = zone.name
-    tls = [("Secret", api_secret_name(zone))] if zone.has_api_certificate else []
     policies = policy_names(name) if zone.spec.network_policy.enabled else ()
     console = zone.status.console
     has_ingress = zone.spec.console.ingress or (console and console.ingress)
     return [
-        *tls,
+        ("Secret", api_secret_name(zone)),
         *([("Secret", naming.bundle_secret_name(name))] if zone.is_unsealing else []),
         *([(INGRESS, naming.console_name(name))] if has_ingress else []),
         *((POLICY, each) for each in policies),
@@ -352,7 +347,6 @@ def parse_pod(live: Manifest) -> ObservedPod:
     metadata = live["metadata"]
     status = live.get("status", {})
     conditions = {each["type"]: each for each in status.get("conditions") or []}
-    tls = read_pod_tls(live.get("spec", {}))
     volumes = live.get("spec", {}).get("volumes", ())
     images = {each["name"]: each["image"] for each in live.get("spec", {}).get("containers", ())}
     changed = conditions.get("Ready", {}).get("lastTransitionTime")
@@ -373,7 +367,7 @@ def parse_pod(live: Manifest) -> ObservedPod:
         is_force_deleted=metadata.get("deletionGracePeriodSeconds") == 0,
         is_abandoned=is_abandoned(conditions),
         import_failure=_import_failure(status),
-        protocols=None if tls is None else tls.protocols,
+        protocols=read_protocols(live.get("spec", {})),
         template=_annotations(live).get(naming.TEMPLATE_ANNOTATION),
         seals=any(volume["name"] == SEALING_VOLUME for volume in volumes),
     )

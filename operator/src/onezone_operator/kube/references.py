@@ -23,7 +23,7 @@ async def find_missing_reference(kube: KubeApi, zone: OneZone) -> str:
     if known and (known.status, known.observed_generation) == ("True", zone.metadata.generation):
         return ""
     for path, kind, name, key in _references(zone.spec):
-        if zone.has_profile_key and name == naming.sealing_secret_name(zone.name):
+        if zone.has_default_key and name == naming.sealing_secret_name(zone.name):
             continue  # The operator creates it, and reports its loss itself.
         try:
             live = await kube.get(kind, zone.namespace, name)

@@ -37,6 +37,5 @@ class Archive(Model):
     """Log entries that each server keeps while the archive cannot be reached. With more than this
     and raft.logRetention, the archive gets a gap."""
 
-    encrypted: bool = False
-    """Encrypt the archive with the key of spec.sealing. Restores and standbys then need the
-    recovery key, so give it to the standbys first."""
+    encrypted: bool | None = None
+    """Has no effect from zone level 9 on: the archive is always sealed."""

@@ -34,7 +34,7 @@ class VolumeStorage(Model):
     """A PersistentVolumeClaim (PVC) that stores backups as files."""
 
     claim_name: Annotated[str, Field(min_length=1, max_length=253)]
-    """Name of the PVC. The operator creates only that of a profile, and deletes none."""
+    """Name of the PVC. The operator creates only the default one, and deletes none."""
 
     path: Annotated[str, Field(max_length=256, pattern=_PATH)] = ""
     """Folder in the PVC; each zone gets a subfolder."""
@@ -134,14 +134,14 @@ class BackupSchedule(Model):
     """When backups are taken, as a cron expression of five fields.
 
     If scheduled times were missed, or the zone has no scheduled backup yet, one is taken at once.
-    Absent: with a profile at 02:00, and otherwise only OneZoneBackups that you create.
+    Absent: at 02:00. Set suspend for only the OneZoneBackups that you create.
     """
 
     time_zone: Annotated[str, Field(min_length=1, max_length=64)] = "UTC"
     """Time zone of the schedule, such as Europe/Madrid."""
 
     storage: BackupStorage | None = None
-    """Where backups are stored. Absent with a profile: in the PVC onezone-<zone>-backups."""
+    """Where backups are stored. Absent: in the PVC onezone-<zone>-backups."""
 
     retention: Retention = Field(default_factory=Retention)
     """Which scheduled backups are kept."""
@@ -201,9 +201,9 @@ class RestoreSource(Model):
     federation resume --roll-back", which gives all zones those of the backup."""
 
     recovery_key_secret_ref: SecretReference | None = None
-    """Secret with the key recovery_key, for a sealed backup or an encrypted archive. From a sealed
-    backup, the operator fills in the fields that this spec does not state, and creates the missing
-    Secrets and ConfigMaps. Delete the Secret once the zone is ready."""
+    """Secret with the key recovery_key, unless the backup's zone still has it in this namespace.
+    From a sealed backup, the operator then fills in the fields that this spec does not state, and
+    creates the missing Secrets and ConfigMaps. Delete the Secret once the zone is ready."""
 
     ignore: Annotated[list[_FieldPath], Field(max_length=32, json_schema_extra=ATOMIC)] | None = (
         None

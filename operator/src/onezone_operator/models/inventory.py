@@ -61,9 +61,9 @@ AUTHORITY = Irreplaceable(
 SEALING = Irreplaceable(
     "Secret",
     naming.sealing_secret_name,
-    "the profile's keys for sealed backups",
+    "the keys for sealed backups",
     (SEALING_KEY,),
-    lambda zone: zone.has_profile_key,
+    lambda zone: zone.has_default_key,
 )
 KEYS = (AUTHORITY, LOGIN, ONE_KEY, SSH_KEY, SEALING)
 
@@ -72,7 +72,7 @@ IRREPLACEABLE = (
     Irreplaceable(
         VOLUME, partial(naming.volume_name, ordinal=0), "a server's copy of the database"
     ),
-    Irreplaceable(VOLUME, naming.backup_claim_name, "the profile's backups"),
+    Irreplaceable(VOLUME, naming.backup_claim_name, "the nightly backups"),
 )
 
 _COMPANION = ("Service", "ConfigMap", "NetworkPolicy")

@@ -391,6 +391,7 @@ class ObservedJob:
         trouble: why its pod does not run.
         refusal: why it has never had a pod.
         generation: the value of ``naming.GENERATION_ANNOTATION``.
+        uses_http: whether it calls a server by plain HTTP.
     """
 
     name: str
@@ -402,6 +403,7 @@ class ObservedJob:
     refusal: ControllerRefusal | None = field(default=None, kw_only=True)
     uid: str = field(default="", kw_only=True)
     generation: str = field(default="", kw_only=True)
+    uses_http: bool = field(default=False, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -420,7 +422,7 @@ class ObservedZone:
         backups: the zone's backups and those that it or a task restores from, oldest first.
         jobs: the Jobs of the zone's backups and of its import.
         lacks_volume_right: the operator may not keep PersistentVolumes; see ``kube.rights``.
-        lacks_backup_volume: the zone has backups, and the profile's PVC does not exist.
+        lacks_backup_volume: the zone has backups, and the default PVC does not exist.
         is_backup_volume_deleted: that PVC is terminating.
         import_problem: why a pending import cannot use its Secrets.
         missing_reference: which Secret or ConfigMap of the spec does not exist.
@@ -431,7 +433,7 @@ class ObservedZone:
         allowed: the administrator's allowlist.
         default_image: the image for zones that specify none; its repository is always allowed.
         unwatched: which kinds the operator cannot watch, and why; empty if none.
-        zone_endpoint: the zone's ENDPOINT; read only while the API takes both protocols.
+        zone_endpoint: the zone's ENDPOINT; read only while it may have to move to HTTPS.
         zone_endpoint_problem: why it could not be read.
         data_migrations: the unfinished ones, read only before an upgrade; None if that has failed.
         refused_steps: by ``reconcile.refusals.step_key``; they are not planned for a while.

@@ -4,13 +4,18 @@
 CEL rules and their messages are declared next to the fields that they validate.
 """
 
-from typing import Annotated, Any, Literal
+from typing import Annotated, Final, Literal
 
-from pydantic import AliasPath, ConfigDict, Field
+from pydantic import ConfigDict, Field
 
 from onezone_operator import naming
 from onezone_operator.models.archive import Archive
-from onezone_operator.models.backups import BackupSchedule, RestoreSource
+from onezone_operator.models.backups import (
+    BackupSchedule,
+    BackupStorage,
+    RestoreSource,
+    VolumeStorage,
+)
 from onezone_operator.models.base import (
     ATOMIC,
     ConfigValue,
@@ -37,8 +42,7 @@ from onezone_operator.models.oidc import Oidc
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.pods import ENTRIES_MAX, Pods
-from onezone_operator.models.profile import build_values, find_profile, read_applied, recall
-from onezone_operator.models.profile_status import ProfileName, ProfileStatus
+from onezone_operator.models.profile import RETENTION, ProfileName, ProfileStatus, recall
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Resources, Scheduling
 from onezone_operator.models.sealing import Sealing, Unsealed
@@ -47,6 +51,9 @@ from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.models.storage import Audit, Database, DataRetention, Storage
 from onezone_operator.models.tls import Tls, TlsStatus
 from onezone_operator.models.updates import UpdateStrategy
+from onezone_operator.models.version import Version
+
+NIGHTLY: Final = "0 2 * * *"
 
 
 class OneZoneSpec(Model):
@@ -69,27 +76,6 @@ class OneZoneSpec(Model):
                 ),
                 "bootstrap cannot be changed: it is how the zone began",
             ),
-            (
-                (
-                    "has(self.profile) || has(self.sealing) || !has(self.archive)"
-                    " || !self.archive.encrypted"
-                ),
-                "archive.encrypted needs sealing: set profile, or run 'kubectl onezone seal' first",
-            ),
-            (
-                (
-                    "has(self.profile) || !has(self.backup) || !has(self.backup.schedule)"
-                    " || has(self.backup.storage)"
-                ),
-                "backup.schedule needs backup.storage, or profile",
-            ),
-            (
-                (
-                    "has(self.profile) || self.tls.enabled"
-                    " || (!has(self.tls.secretRef) && !has(self.tls.issuerRef))"
-                ),
-                "tls.secretRef and tls.issuerRef need tls.enabled, or profile",
-            ),
             *SPEC_RULES,
         )
     )
@@ -98,9 +84,9 @@ class OneZoneSpec(Model):
     """Number of servers. Three survive the loss of one, five of two."""
 
     profile: ProfileName | None = None
-    """Production: HTTPS, protected credentials, sealed nightly backups, a retention and
-    strictTokenExpiry, unless the applied manifest sets those fields. Setting it restarts the
-    servers one by one, twice. Removing it undoes nothing."""
+    """Production: delete finished VMs after 90 days, history after 365 and accounting after 730,
+    unless retention is set. Setting it restarts the servers one by one. Removing it undoes
+    nothing."""
 
     allow_even: bool = False
     """Allow an even number of servers."""
@@ -210,11 +196,11 @@ class OneZoneSpec(Model):
     needed only if that password was changed or imported."""
 
     backup: BackupSchedule | None = None
-    """When backups are taken, and where they are stored."""
+    """When backups are taken, and where they are stored. Absent: every night, into a PVC."""
 
     sealing: Sealing | None = None
-    """Seal backups, so that a file and the recovery key are enough to restore the zone in an empty
-    cluster. Adding or removing it restarts the servers one by one."""
+    """Your own key for sealed backups. Absent: the operator creates one, in the Secret
+    onezone-<zone>-sealing."""
 
     archive: Archive | None = None
     """Archive the log continuously, for a restore to a point in time."""
@@ -234,18 +220,15 @@ class OneZoneSpec(Model):
     immutable.
     """
 
-    protect_credentials: bool = False
-    """Store passwords as salted Argon2id hashes, and encrypt tokens, second factors and services'
-    keys with one_key, in the whole federation. No server restarts. Unsetting it undoes nothing."""
+    protect_credentials: bool | None = None
+    """Has no effect: every zone protects its credentials."""
 
     min_password_length: Annotated[int, Field(ge=1, le=64)] | None = None
     """Characters that a new password needs; existing ones keep working. Absent or lower: 8. A
     change restarts the servers one by one."""
 
     strict_token_expiry: bool | None = None
-    """Tokens that an expiring login token creates expire with it, and it cannot change its user's
-    password or second factor. Absent: true with the profile, otherwise false. A change restarts the
-    servers one by one."""
+    """Has no effect since 0.8: a token never outlives the one that made it."""
 
     tenant_namespaces: Annotated[
         list[NamespaceName],
@@ -303,15 +286,9 @@ class OneZone(Model):
     spec: OneZoneSpec = Field(default_factory=OneZoneSpec)
     status: OneZoneStatus = Field(default_factory=OneZoneStatus)
 
-    managed_fields: Annotated[
-        list[dict[str, Any]],
-        Field(validation_alias=AliasPath("metadata", "managedFields"), exclude=True, repr=False),
-    ] = Field(default_factory=list)
-    """Who has written which fields. The cache keeps only the entries of server-side apply."""
-
     # The operator fills in these; they are not part of the resource.
-    profile: Annotated[ProfileStatus | None, Field(exclude=True)] = None
-    """The profile that ``with_profile`` has added to the spec."""
+    stated: Annotated[OneZoneSpec | None, Field(exclude=True, repr=False)] = None
+    """The spec before ``with_defaults``."""
     address_type: Annotated[str, Field(exclude=True)] = "IPv4"
     """Family of the pods' addresses."""
     platform_assigns_users: Annotated[bool, Field(exclude=True)] = False
@@ -355,56 +332,60 @@ class OneZone(Model):
         """
         return (mark := self.copy_mark) is not None and not mark.opened
 
-    def with_profile(self, inherited: ProfileStatus | None = None) -> OneZone:
-        """Return the zone with its effective spec, or unchanged if it never had a profile.
+    def with_defaults(self, inherited: ProfileStatus | None = None) -> OneZone:
+        """Return the zone with its *effective* spec: a key, backups, and the profile's retention.
 
-        ``inherited`` is the profile in a sealed backup that is being restored. A second call
-        changes nothing.
+        These are never written into the spec, where a GitOps sync would undo them. ``inherited`` is
+        the profile in a sealed backup that is being restored. A second call changes nothing.
         """
-        if self.profile is not None:
+        if self.stated is not None:
             return self
-        unsealed = self.unsealed
-        inherited = inherited or (unsealed.profile if unsealed else None)
-        recorded = self.status.profile or recall(self.metadata)
-        if not (self.spec.profile or recorded or inherited):  # Dumping the spec takes time.
-            return self
-        profile = find_profile(
-            self.spec.model_dump(by_alias=True, exclude_unset=True),
-            read_applied(self.metadata.annotations, self.managed_fields),
-            recorded=recorded,
-            inherited=inherited,
-        )
-        if profile is None:
-            return self
+        spec, unsealed = self.spec, self.unsealed
+        known = self.status.profile or recall(self.metadata) or inherited
+        known = known or (unsealed.profile if unsealed else None)
+        profile = spec.profile or (known.name if known else None)
         # Until it is active, a restored zone or a standby may share a living original's storage.
-        activated = self.status.condition("Activated")
-        is_active = activated is not None and activated.status == "True"
-        is_scheduled = is_active or (unsealed is None and self.spec.standby is None)
-        spec = self.spec
-        values = build_values(
-            self.name,
-            profile,
-            tls=spec.tls,
-            sealing=spec.sealing,
-            backup=spec.backup,
-            retention=spec.retention,
-            strict_token_expiry=spec.strict_token_expiry,
-            is_scheduled=is_scheduled,
-        )
-        return self.model_copy(update={"spec": spec.model_copy(update=values), "profile": profile})
+        is_scheduled = self.status.holds("Activated") or (unsealed is None and spec.standby is None)
+        backup = spec.backup or BackupSchedule()
+        volume = VolumeStorage(claim_name=naming.backup_claim_name(self.name))
+        key = SecretReference(name=naming.sealing_secret_name(self.name))
+        values = {
+            "profile": profile,
+            "sealing": spec.sealing or Sealing(secret_ref=key),
+            "backup": backup.model_copy(
+                update={
+                    "schedule": backup.schedule or (NIGHTLY if is_scheduled else None),
+                    "storage": backup.storage or BackupStorage(volume=volume),
+                }
+            ),
+            # Its 0 means "for ever", so filling in single fields could delete what a user keeps.
+            "retention": spec.retention or (RETENTION if profile else None),
+        }
+        return self.model_copy(update={"spec": spec.model_copy(update=values), "stated": spec})
 
     @property
-    def has_profile_key(self) -> bool:
-        """Whether backups are sealed with the profile's key, not with one of spec.sealing."""
+    def profile(self) -> ProfileStatus | None:
+        """The record of the profile that is in force, or None."""
+        return ProfileStatus(name=self.spec.profile) if self.spec.profile else None
+
+    @property
+    def has_default_key(self) -> bool:
+        """Whether backups are sealed with the operator's key, not with one of spec.sealing."""
         secret = self.spec.sealing.secret_ref.name if self.spec.sealing else None
-        return self.profile is not None and secret == naming.sealing_secret_name(self.name)
+        return secret == naming.sealing_secret_name(self.name)
 
     @property
-    def has_profile_volume(self) -> bool:
-        """Whether backups go to the profile's PVC, not to another storage of spec.backup."""
+    def has_default_volume(self) -> bool:
+        """Whether backups go to the operator's PVC, not to another storage of spec.backup."""
         storage = self.spec.backup.storage if self.spec.backup else None
         claim = storage.volume.claim_name if storage and storage.volume else None
-        return self.profile is not None and claim == naming.backup_claim_name(self.name)
+        return claim == naming.backup_claim_name(self.name)
+
+    @property
+    def may_run_0_7(self) -> bool:
+        """Whether the image's tag does not show release 0.8 or a later one."""
+        version = Version.of_image(self.spec.image or "")
+        return version is None or version.release < (0, 8)
 
     def completed(
         self,
@@ -414,12 +395,12 @@ class OneZone(Model):
         address_type: str = "IPv4",
         platform_assigns_users: bool = False,
     ) -> OneZone:
-        """Return a new OneZone with its profile, the operator's defaults and the cluster's facts.
+        """Return a new OneZone with the operator's defaults and the cluster's facts.
 
         If the zone is marked as a copy of another, the original's addresses and standby.promote are
         also removed from its spec, and its backups are suspended.
         """
-        zone = self.with_profile()
+        zone = self.with_defaults()
         policy = zone.spec.network_policy
         namespace = policy.operator_namespace or operator_namespace or None
         spec = zone.spec.model_copy(
@@ -442,21 +423,8 @@ class OneZone(Model):
 
     @property
     def api(self) -> TlsStatus:
-        """The protocols and URL scheme that the API uses now: status.tls, or else the spec's.
-
-        They lag behind spec.tls during a switch; see ``reconcile.protocols``.
-        """
-        return self.status.tls or self.spec.tls.target
-
-    @property
-    def has_api_certificate(self) -> bool:
-        """Whether the servers need a certificate for the API, or soon will."""
-        return self.spec.tls.enabled or self.api.protocols != "HTTP"
-
-    @property
-    def api_secret_ref(self) -> SecretReference | None:
-        """The user's Secret with the API's certificate, also while HTTPS is being disabled."""
-        return self.spec.tls.secret_ref if self.spec.tls.enabled else self.api.secret_ref
+        """The protocols and URL scheme that the API uses now; see ``reconcile.protocols``."""
+        return self.status.tls or TlsStatus()
 
     @property
     def pending_import(self) -> ImportSource | None:

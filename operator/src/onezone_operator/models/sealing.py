@@ -1,6 +1,7 @@
 """spec.sealing, the bundle that a sealed backup carries, and the record of its restore."""
 
 import gzip
+import re
 import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -11,7 +12,7 @@ from pydantic import Field, ValidationError
 from onezone_operator import naming
 from onezone_operator.errors import Invalid
 from onezone_operator.models.base import Model, SecretReference
-from onezone_operator.models.profile_status import KeyState, ProfileStatus
+from onezone_operator.models.profile import KeyState, ProfileStatus
 
 SEALING_KEY: Final = "sealing_key"
 RECOVERY_KEY: Final = "recovery_key"
@@ -30,8 +31,8 @@ class Sealing(Model):
     """Encrypts and signs backups, and adds the OneZone's spec, Secrets and ConfigMaps to them."""
 
     secret_ref: SecretReference
-    """Secret with the key sealing_key, which 'kubectl onezone seal' creates. That key cannot read
-    backups. The chart's allowed.secrets must list the Secret."""
+    """Secret with the key sealing_key, which cannot read backups.
+    The chart's allowed.secrets must list the Secret."""
 
 
 class SavedObject(Model):
@@ -120,14 +121,24 @@ class ObservedSealing:
         bundle_uid: of the bundle's Secret; empty if there is none.
         has_bundle: whether that Secret has been filled.
         has_deposit: whether the servers' Secret has a deposit of the current spec.
-        profile_key: the state of the profile's Secret; None if it does not exist.
+        default_key: the state of the operator's Secret; None if it does not exist.
     """
 
     recovery_keys: Mapping[str, str] = field(default_factory=dict)
     bundle_uid: str = ""
     has_bundle: bool = False
     has_deposit: bool = False
-    profile_key: KeyState | None = None
+    default_key: KeyState | None = None
+
+
+def default_key_of(location: str) -> str:
+    """Return the operator's Secret with the key of the sealed backup at this URL; "" if not sealed.
+
+    A backup is in a folder with the name of its zone.
+    """
+    folder = location.rpartition("/")[0].rpartition("/")[2]
+    is_named = location.endswith(SEALED_SUFFIX) and re.fullmatch("[a-z0-9-]{1,63}", folder)
+    return naming.sealing_secret_name(folder) if is_named else ""
 
 
 def deposit_name(generation: int, backup_uid: str = "") -> str:

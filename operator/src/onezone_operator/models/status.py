@@ -9,7 +9,7 @@ from onezone_operator.models.bootstrap import ImportStatus
 from onezone_operator.models.companions import CompanionsStatus
 from onezone_operator.models.console import ConsoleStatus
 from onezone_operator.models.federation import FederationStatus
-from onezone_operator.models.profile_status import ProfileStatus
+from onezone_operator.models.profile import KeyState, ProfileStatus
 from onezone_operator.models.standby import StandbyStatus
 from onezone_operator.models.tls import TlsStatus
 
@@ -134,8 +134,6 @@ class CredentialsStatus(Model):
 
     state: str
     """plain, converting or protected."""
-    message: str | None = None
-    """Why that differs from spec.protectCredentials."""
 
 
 class PastStep(Model):
@@ -192,7 +190,7 @@ class OneZoneStatus(Model):
     endpoint: str | None = None
     """XML-RPC URL of the leader Service."""
     tls: TlsStatus | None = None
-    """How the API is served and called now. It follows spec.tls in stages."""
+    """How the API is served and called now."""
     console: ConsoleStatus | None = None
     """Where the web console is; absent while it is disabled."""
     companions: CompanionsStatus | None = None
@@ -218,6 +216,9 @@ class OneZoneStatus(Model):
     """The zone's level, as a leader has last reported it."""
     profile: ProfileStatus | None = None
     """The profile in force, which stays when spec.profile is removed."""
+    recovery_key: KeyState | None = None
+    """InCluster until 'kubectl onezone take-key' has run, then Taken. Missing if the Secret with
+    the sealing key was deleted. Absent if the operator has created no key."""
     credentials: CredentialsStatus | None = None
     """How the zone stores credentials."""
     federation: FederationStatus | None = None
@@ -242,7 +243,12 @@ class OneZoneStatus(Model):
     """Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing, Degraded,
     ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated, Reconciled,
     Reconciling and Stalled; once servers report fitness also AllServersFit, in an imported zone
-    Activated, in a federated one FederationReady, and with the profile's key RecoveryKeyTaken."""
+    Activated, in a federated one FederationReady, and with the operator's key RecoveryKeyTaken."""
+
+    @property
+    def key_state(self) -> KeyState | None:
+        """The recorded state of the operator's recovery key, also where 0.7 has written it."""
+        return self.recovery_key or (self.profile.recovery_key if self.profile else None)
 
     def condition(self, kind: str) -> Condition | None:
         """The condition of one type, None before it was first written."""

@@ -1,8 +1,9 @@
 """HTTPS for clients: a part of a OneZone's spec."""
 
+import ipaddress
 from typing import Annotated, Literal
 
-from pydantic import ConfigDict, Field
+from pydantic import ConfigDict, Field, field_validator
 
 from onezone_operator.models.base import (
     ATOMIC,
@@ -28,16 +29,20 @@ Scheme = Literal["http", "https"]
 
 
 class TlsStatus(Model):
-    """How the API is served and called now. It follows spec.tls in stages."""
+    """How the API is served and called now. Only a zone of 0.7 has a stage before HTTPS."""
 
-    protocols: Protocols
-    """What the API's port takes in pods of the current template."""
+    protocols: Protocols = "HTTPS"
+    """What the API's port takes from other pods."""
 
-    scheme: Scheme
+    scheme: Scheme = "https"
     """The scheme of the operator's calls, of backups, the console, FireEdge and OneFlow."""
 
-    secret_ref: SecretReference | None = None
-    """spec.tls.secretRef, for as long as the template needs it."""
+    holds_level: bool | None = None
+    """The operator holds the zone's level, until its clients use HTTPS."""
+
+    keeps_template: bool | None = None
+    """Plain HTTP has ended by itself, so the pods keep the template for both protocols until their
+    image changes."""
 
     @property
     def is_https(self) -> bool:
@@ -46,18 +51,8 @@ class TlsStatus(Model):
 
     @property
     def server_scheme(self) -> Scheme:
-        """The URL scheme of each server's registered endpoint: "https" only once HTTP is off."""
-        return "https" if self.protocols == "HTTPS" else "http"
-
-    def at(self, protocols: Protocols, scheme: Scheme) -> TlsStatus:
-        """Return a new status with these protocols, keeping ``secret_ref`` unless they are HTTP.
-
-        ``scheme`` is used only with "Both". A single protocol determines the scheme itself.
-        """
-        if protocols == "HTTP":
-            return TlsStatus(protocols=protocols, scheme="http")
-        scheme = "https" if protocols == "HTTPS" else scheme
-        return TlsStatus(protocols=protocols, scheme=scheme, secret_ref=self.secret_ref)
+        """The URL scheme of each server's registered endpoint."""
+        return "https" if self.protocols == "HTTPS" and not self.keeps_template else "http"
 
 
 class Tls(Model):
@@ -72,16 +67,22 @@ class Tls(Model):
         )
     )
 
-    enabled: bool = False
-    """Serve the API over HTTPS. A change restarts the servers one by one, twice: first they take
-    both protocols, then only the new one."""
+    enabled: bool | None = None
+    """Has no effect: every zone serves HTTPS."""
 
-    allow_http: bool = False
-    """With enabled: keep taking HTTP on the same port, while clients move."""
+    allow_http: bool | None = None
+    """Has no effect: see proxies."""
+
+    proxies: Annotated[
+        list[Annotated[str, Field(max_length=49, pattern="^[0-9a-fA-F.:]+(/[0-9]{1,3})?$")]],
+        Field(max_length=64, json_schema_extra=ATOMIC),
+    ] = Field(default_factory=list)
+    """Addresses or prefixes of proxies that end TLS, and may call the servers by plain HTTP. A
+    change restarts the servers one by one."""
 
     hsts_max_age_seconds: Annotated[int, Field(ge=0, le=2**31 - 1)] | None = None
-    """With enabled: send Strict-Transport-Security, so that browsers refuse plain HTTP to the host
-    name for this long. A change restarts the servers one by one."""
+    """Send Strict-Transport-Security, so that browsers refuse plain HTTP to the host name for this
+    long. A change restarts the servers one by one."""
 
     secret_ref: SecretReference | None = None
     """Secret with tls.crt, tls.key and ca.crt that you create and renew. Absent, and without
@@ -105,20 +106,15 @@ class Tls(Model):
     """When the zone's own CA is rotated: seconds for clients to trust the new CA, before servers
     use its certificates."""
 
-    @property
-    def scheme(self) -> str:
-        """The scheme that the spec asks for. ``OneZone.api`` has the one to use now."""
-        return self.target.scheme
-
-    @property
-    def target(self) -> TlsStatus:
-        """The value that status.tls has once this spec is fully applied."""
-        if not self.enabled:
-            return TlsStatus(protocols="HTTP", scheme="http")
-        protocols: Protocols = "Both" if self.allow_http else "HTTPS"
-        return TlsStatus(protocols=protocols, scheme="https", secret_ref=self.secret_ref)
+    @field_validator("proxies")
+    @classmethod
+    def _check_proxies(cls, proxies: list[str]) -> list[str]:
+        """Refuse what would keep a server from starting."""
+        for proxy in proxies:
+            ipaddress.ip_network(proxy, strict=False)
+        return proxies
 
     @property
     def is_own(self) -> bool:
         """Whether the zone's own CA issues the API's certificate."""
-        return self.enabled and self.secret_ref is None and self.issuer_ref is None
+        return self.secret_ref is None and self.issuer_ref is None

@@ -47,7 +47,7 @@ def restored_zone(
         "metadata": {"name": name, "namespace": zone["metadata"]["namespace"]},
         "spec": {
             **_spec_of_copy(zone["spec"], inactive=inactive),
-            **({"profile": effective.profile.name} if effective.profile else {}),
+            **({"profile": effective.spec.profile} if effective.spec.profile else {}),
             "bootstrap": {"restore": source},
         },
     }

@@ -51,13 +51,13 @@ async def read_one(kube: KubeReader, namespace: str, name: str) -> Manifest:
 
 
 def parse_zone(raw: Manifest) -> OneZone:
-    """Parse a OneZone, and add its profile to its spec.
+    """Parse a OneZone, and add the defaults to its spec.
 
     Raises:
         OperatorError: it does not match this version's model.
     """
     try:
-        return OneZone.model_validate(raw).with_profile()
+        return OneZone.model_validate(raw).with_defaults()
     except ValidationError as error:
         first = error.errors(include_url=False, include_input=False)[0]
         place = ".".join(map(str, first["loc"]))
@@ -69,9 +69,9 @@ async def gather(kube: KubeReader, raw: Manifest) -> Facts:
     zone = parse_zone(raw)
     observation = await observe_kubernetes(kube, zone)
     observed = observation.zone
-    if "Secret" in kube.forbidden and (profile := zone.status.profile) is not None:
+    if "Secret" in kube.forbidden:
         # The key only seems to be missing.
-        sealing = replace(observed.sealing, profile_key=profile.recovery_key)
+        sealing = replace(observed.sealing, default_key=zone.status.key_state)
         observed = replace(observed, sealing=sealing)
     reports = {}
     silent = {}

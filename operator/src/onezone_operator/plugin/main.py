@@ -28,7 +28,6 @@ from onezone_operator.errors import (
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.fixture_kinds import FIXTURES
 from onezone_operator.models.observed import Manifest
-from onezone_operator.models.profile import LAST_APPLIED
 from onezone_operator.plugin import (
     completion,
     fixtures,
@@ -222,10 +221,6 @@ async def _checked(kube: KubeReader, wanted: Manifest, namespace: str) -> Manife
     checked = await kube.dry_run(
         {"apiVersion": naming.API_VERSION, **wanted, "metadata": metadata}, exists=live is not None
     )
-    # The dry run is no apply, so it has not recorded which fields the manifest sets.
-    applied = {LAST_APPLIED: json.dumps({"spec": wanted.get("spec", {})})}
-    annotations = (checked["metadata"].get("annotations") or {}) | applied
-    checked["metadata"] |= {"annotations": annotations, "managedFields": []}
     return checked if live is None else {**checked, "status": live.get("status", {})}
 
 

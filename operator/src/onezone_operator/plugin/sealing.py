@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from onezone_operator import naming
-from onezone_operator.errors import Conflict, Forbidden, Invalid, NotFound
+from onezone_operator.errors import Forbidden, Invalid, NotFound
 from onezone_operator.kube import KubeReader
 from onezone_operator.kube.apply import create_secret, read_secret, secret_data
 from onezone_operator.kube.sealing_keys import create_recovery_key, derive_sealing_key
@@ -17,11 +17,11 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.sealing import RECOVERY_KEY, SEALING_KEY
 from onezone_operator.plugin import completion, gather
-from onezone_operator.plugin.edits import MANAGER, edit, retried
+from onezone_operator.plugin.edits import edit, retried
 from onezone_operator.plugin.files import create_file, read_text, sync_file
 from onezone_operator.plugin.session import login_from, login_options, run
 from onezone_operator.plugin.topics import ExampleCommand
-from onezone_operator.reconcile.profile import CONDITION
+from onezone_operator.reconcile.recovery_key import CONDITION
 
 _FILE = click.Path(path_type=Path, dir_okay=False)
 
@@ -30,16 +30,14 @@ _FILE = click.Path(path_type=Path, dir_okay=False)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option("--new-key", type=_FILE, help="Create a recovery key, and write it to this new file.")
 @click.option("--recovery-key", type=_FILE, help="Use the recovery key in this file.")
-@click.option("--replace", is_flag=True, help="Change the key of a zone that is sealed already.")
+@click.option("--replace", is_flag=True, help="Agree to replace another key.")
 @login_options
 def seal(
     zone: str, *, new_key: Path | None, recovery_key: Path | None, replace: bool, **options: Any
 ) -> None:
-    """Seal the zone's backups, so that a file and the recovery key can restore all of it.
+    """Change the key that opens the zone's new backups, or give back one whose Secret was lost.
 
-    Creates a Secret with the sealing key, which cannot read backups, and sets spec.sealing. The
-    first time, the servers restart one by one. For a zone with spec.profile, it replaces the key in
-    the profile's Secret instead.
+    The cluster gets only the sealing key, which cannot read backups. No server restarts.
     """
     if (new_key is None) == (recovery_key is None):
         raise click.UsageError("give --new-key or --recovery-key, one of them")
@@ -48,8 +46,6 @@ def seal(
         sealing_key = derive_sealing_key(text)
     except Invalid as error:
         raise click.UsageError(f"{recovery_key}: {error}") from None
-    # The public key names the Secret, so that another key is a change of the spec.
-    secret = f"onezone-sealing-{sealing_key.removeprefix('age1')[:10]}"
     login = login_from(options)
 
     @functools.cache
@@ -59,33 +55,18 @@ def seal(
             _write(new_key, text)
 
     async def write(kube: KubeReader, namespace: str) -> str:
-        """Write any new key file, then the Secret and ``spec.sealing``. Return what to print."""
-        raw = await gather.read_one(kube, namespace, zone)
-        parsed = gather.parse_zone(raw)
-        if parsed.has_profile_key:
-            live = await _read_profile_secret(kube, parsed)
-            # If the Secret is lost, the servers' copy still tells which key the backups need.
-            name = naming.deposit_secret_name(zone)
-            known = live or (await read_secret(kube, parsed, name) if recovery_key else None)
-            _check_replacement(parsed, known, sealing_key, replace=replace)
-            save_new_key()
-            await _store_profile_key(kube, parsed, live, sealing_key)
-            return f"New backups of {zone} open with {new_key or recovery_key}."
-        present = parsed.spec.sealing
-        if present is not None and present.secret_ref.name != secret and not replace:
-            raise Invalid(
-                f"zone {zone} is sealed with Secret {present.secret_ref.name}. To change its"
-                " key, add --replace, and keep the old one for existing backups"
-            )
+        """Write any new key file, then the Secret. Return what to print."""
+        parsed = gather.parse_zone(await gather.read_one(kube, namespace, zone))
+        if not parsed.has_default_key:
+            raise click.ClickException(f"{_why_no_key(parsed)}. Remove that field first")
+        live = await _read_key_secret(kube, parsed)
+        # If the Secret is lost, the servers' copy still tells which key the backups need.
+        name = naming.deposit_secret_name(zone)
+        known = live or (await read_secret(kube, parsed, name) if recovery_key else None)
+        _check_replacement(parsed, known, sealing_key, replace=replace)
         save_new_key()
-        await _create_secret(kube, namespace, secret, sealing_key.encode())
-        change = {"spec": {"sealing": {"secretRef": {"name": secret}}}}
-        if "sealing" not in (await edit(kube, naming.KIND, raw, change, must_last=True))["spec"]:
-            raise Invalid("the CRD has no spec.sealing: upgrade the CRDs and the operator")
-        return (
-            f"New backups of {zone} are sealed: spec.sealing.secretRef.name is {secret}.\n"
-            f"Keep {new_key or recovery_key} outside the cluster. Nothing else can open them."
-        )
+        await _store_key(kube, parsed, live, sealing_key)
+        return f"New backups of {zone} open with {new_key or recovery_key}."
 
     async def call() -> int:
         """Seal the zone, print the result, and return 0."""
@@ -101,7 +82,7 @@ def seal(
 @click.argument("file", type=_FILE)
 @login_options
 def take_key(zone: str, file: Path, **options: Any) -> None:
-    """Move the recovery key of a zone with spec.profile out of the cluster, into FILE.
+    """Move the recovery key of a zone out of the cluster, into FILE.
 
     The cluster's copy is deleted only once the file is on disk. Repeating the command verifies that
     FILE has the zone's key.
@@ -111,7 +92,7 @@ def take_key(zone: str, file: Path, **options: Any) -> None:
     async def move(kube: KubeReader, namespace: str) -> None:
         """Write or verify the file, and remove the key from its Secret."""
         parsed = gather.parse_zone(await gather.read_one(kube, namespace, zone))
-        live = await _read_profile_secret(kube, parsed)
+        live = await _read_key_secret(kube, parsed)
         values = secret_data(live)
         if live is None or not values.get(SEALING_KEY):
             raise click.ClickException(_why_no_key(parsed))
@@ -132,8 +113,8 @@ def take_key(zone: str, file: Path, **options: Any) -> None:
     run(call)
 
 
-async def _read_profile_secret(kube: KubeReader, zone: OneZone) -> Manifest | None:
-    """Return the Secret with the profile's keys, or None if it does not exist."""
+async def _read_key_secret(kube: KubeReader, zone: OneZone) -> Manifest | None:
+    """Return the Secret with the operator's keys, or None if it does not exist."""
     name = naming.sealing_secret_name(zone.name)
     try:
         return await kube.get("Secret", zone.namespace, name)
@@ -144,10 +125,8 @@ async def _read_profile_secret(kube: KubeReader, zone: OneZone) -> Manifest | No
 
 
 def _why_no_key(zone: OneZone) -> str:
-    """Return why the profile's Secret has no key."""
-    if zone.profile is None:
-        return f"zone {zone.name} has no spec.profile, so the operator has created no key"
-    if not zone.has_profile_key:
+    """Return why the operator's Secret has no key."""
+    if not zone.has_default_key:
         return f"zone {zone.name} is sealed with your own key, which spec.sealing names"
     if (condition := zone.status.condition(CONDITION)) is not None:
         return condition.message
@@ -188,7 +167,7 @@ def _check_replacement(zone: OneZone, live: Manifest | None, key: str, *, replac
         return
     if values.get(RECOVERY_KEY):
         raise click.ClickException(
-            f"the profile has sealed zone {zone.name}. Take its key with 'kubectl onezone take-key"
+            f"zone {zone.name} has a key already. Take it with 'kubectl onezone take-key"
             f" {zone.name} FILE': existing backups need it"
         )
     if not replace:
@@ -198,10 +177,8 @@ def _check_replacement(zone: OneZone, live: Manifest | None, key: str, *, replac
         )
 
 
-async def _store_profile_key(
-    kube: KubeReader, zone: OneZone, live: Manifest | None, key: str
-) -> None:
-    """Write a sealing key into the profile's Secret, which was read as ``live``."""
+async def _store_key(kube: KubeReader, zone: OneZone, live: Manifest | None, key: str) -> None:
+    """Write a sealing key into the operator's Secret, which was read as ``live``."""
     if live is not None:
         encoded = base64.b64encode(key.encode()).decode()
         await edit(kube, "Secret", live, {"data": {SEALING_KEY: encoded}})
@@ -234,18 +211,3 @@ def _write(path: Path, text: str) -> None:
         raise click.UsageError(f"{path} exists. To use it, give it as --recovery-key")
     with create_file(path) as file:
         file.write(text.encode())
-
-
-async def _create_secret(kube: KubeReader, namespace: str, name: str, key: bytes) -> None:
-    """Create the Secret with a sealing key. Raise ``Invalid`` if it exists with another key."""
-    manifest = {
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "metadata": {"name": name, "namespace": namespace},
-        "data": {SEALING_KEY: base64.b64encode(key).decode()},
-    }
-    try:
-        await kube.create(manifest, manager=MANAGER)
-    except Conflict:
-        if secret_data(await kube.get("Secret", namespace, name)).get(SEALING_KEY) != key:
-            raise Invalid(f"Secret {name} exists with another key: delete it first") from None

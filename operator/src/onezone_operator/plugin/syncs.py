@@ -9,7 +9,7 @@ import yaml
 
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
-from onezone_operator.models.profile import LAST_APPLIED
+from onezone_operator.naming import LAST_APPLIED
 
 _FLUX = "Flux"
 _TOOLS = {

@@ -13,7 +13,7 @@ from onezone_operator.plugin.fixtures import Fixtures, FixturesView
 from onezone_operator.reconcile import Health, Step, build_status, diagnose, plan, refusals
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
-from onezone_operator.reconcile.profile import IN_CLUSTER
+from onezone_operator.reconcile.recovery_key import IN_CLUSTER
 from onezone_operator.reconcile.reporting.attention import CANNOT_HEAL, list_attention
 from onezone_operator.reconcile.reporting.fitness import explain_fitness
 from onezone_operator.reconcile.reporting.problems import list_problems
@@ -90,7 +90,7 @@ class ZoneView:
         spread: which failure domain holds a majority, by the operator, which can read Nodes.
         refused: what Kubernetes refuses, according to the operator.
         fingerprint: the SHA-256 of the CA that clients must trust; None without HTTPS.
-        profile: the profile in force, and the fields that the manifest turns off.
+        profile: the profile in force.
         attention: what a person must do, the most urgent first, each with a reason and a message.
         conditions: the type and status of Ready, Reconciled and Stalled.
         verdict: ``health``, or how severe the problems of a healthy quorum are.
@@ -192,7 +192,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         refused=admitted.message if admitted else "",
         spread=spread.message if spread and spread.status == "False" else None,
         fingerprint=_fingerprint(zone, observed),
-        profile=_profile(zone),
+        profile=zone.spec.profile,
         attention=tuple(entry.model_dump() for entry in list_attention(zone, observed, standing)),
         conditions=tuple(
             {"type": kind, "status": condition.status}
@@ -214,15 +214,6 @@ def _fingerprint(zone: OneZone, observed: ObservedZone) -> str | None:
     if zone.spec.tls.is_own and certificate.is_of_authority and observed.authority is not None:
         return observed.authority.fingerprint  # During a rotation, several are trusted.
     return certificate.trusted[0]
-
-
-def _profile(zone: OneZone) -> str | None:
-    """Return the profile's name, with the fields that are set against it. None without one."""
-    if zone.profile is None:
-        return None
-    return ", but ".join(
-        [zone.profile.name, *(f"{name} is false" for name in zone.profile.turned_off)]
-    )
 
 
 def _level(level: LevelStatus | None) -> str | None:

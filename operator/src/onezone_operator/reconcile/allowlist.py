@@ -43,8 +43,10 @@ class Use(NamedTuple):
 
 def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Return a ``Wait`` that explains the zone's first forbidden or unlisted reference, or None."""
-    named = _uses(zone.spec, observed.default_image, zone.namespace)
-    uses = chain(named, _ssh_uses(zone, observed), _former_tls_uses(zone))
+    # The default key is the zone's own, and the default PVC is checked for each backup.
+    stated = zone.stated or zone.spec
+    spec = zone.spec.model_copy(update={"sealing": stated.sealing, "backup": stated.backup})
+    uses = chain(_uses(spec, observed.default_image, zone.namespace), _ssh_uses(zone, observed))
     refused = find_forbidden(zone) or find_refused(uses, observed.allowed)
     return None if refused is None else Wait(NOT_ALLOWED, refused, is_trouble=True)
 
@@ -111,9 +113,3 @@ def _ssh_uses(zone: OneZone, observed: ObservedZone) -> Iterator[Use]:
     live = observed.objects.get(("Secret", name))
     if live is not None and is_foreign(zone, live):
         yield Use("The existing Secret for SSH", name, "secrets")
-
-
-def _former_tls_uses(zone: OneZone) -> Iterator[Use]:
-    """Yield a reference to the TLS Secret that pods still mount while HTTPS is being disabled."""
-    if not zone.spec.tls.enabled and zone.api_secret_ref is not None:
-        yield Use("status.tls.secretRef", zone.api_secret_ref.name, "secrets")

@@ -60,7 +60,7 @@ class Facts:
 
     @cached_property
     def stage(self) -> Stage:
-        """The stage of a switch between HTTP and HTTPS."""
+        """The stage of the move to HTTPS."""
         if self.original:
             return self.original.stage
         return choose_stage(self.zone, self.observed, self.now)

@@ -30,8 +30,7 @@ from onezone_operator.models.observed import (
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.plan import plan
-from onezone_operator.reconcile.protection import ProtectCredentials
-from onezone_operator.reconcile.sealing_steps import CreateRecoveryKey
+from onezone_operator.reconcile.sealing_steps import CreateRecoveryKey, WriteDeposit
 from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
@@ -134,8 +133,13 @@ def _(step: CreateSshKey, world: _World) -> ObservedZone:
 
 
 @_after.register
+def _(_: WriteDeposit, world: _World) -> ObservedZone:
+    return replace(world.observed, sealing=replace(world.observed.sealing, has_deposit=True))
+
+
+@_after.register
 def _(_: CreateRecoveryKey, world: _World) -> ObservedZone:
-    return replace(world.observed, sealing=replace(world.observed.sealing, profile_key="InCluster"))
+    return replace(world.observed, sealing=replace(world.observed.sealing, default_key="InCluster"))
 
 
 @_after.register
@@ -286,14 +290,6 @@ def _(step: HoldLevel, world: _World) -> ObservedZone:
     assert leader.level is not None
     report = replace(leader, level=replace(leader.level, is_held=step.is_held))
     return replace(world.observed, reports={**world.observed.reports, step.leader: report})
-
-
-@_after.register
-def _(_step: ProtectCredentials, world: _World) -> ObservedZone:
-    """Return the facts in which all servers report protected credentials."""
-    reports = world.observed.reports
-    protected = {name: replace(report, credentials="protected") for name, report in reports.items()}
-    return replace(world.observed, reports=protected)
 
 
 @_after.register

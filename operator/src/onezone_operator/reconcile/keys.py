@@ -1,7 +1,7 @@
 """Finds a zone's lost or unusable keys, and plans to restore them or to say how.
 
 Once the database exists, no key is generated: hosts, clients and the stored data depend on the old
-one. ``models.inventory`` declares the keys. ``reconcile.profile`` reports a lost sealing key.
+one. ``models.inventory`` declares the keys. ``reconcile.recovery_key`` reports a lost sealing key.
 """
 
 from dataclasses import dataclass

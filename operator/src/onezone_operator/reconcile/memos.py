@@ -31,6 +31,7 @@ _ZONE_FIELDS: dict[str, Any] = {
     "bootstrapped": True,
     "used_token": True,
     "profile": True,
+    "recovery_key": True,
     "backup": {"last_scheduled_time"},
 }
 """What a OneZone's memo keeps. The rest of its status is observed again."""

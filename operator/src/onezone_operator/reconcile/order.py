@@ -12,9 +12,8 @@ from onezone_operator.reconcile import (
     healing,
     keys,
     losses,
-    profile,
-    protection,
     protocols,
+    recovery_key,
     refusals,
     results,
     standby,
@@ -72,7 +71,7 @@ _GUARDS = (
     _guard(seed.plan_record, "Record that the database exists"),
     _guard(restore.plan_missing_backup, "Wait for the backup that a new zone starts from"),
     _guard(unsealing.plan_unsealing, "Restore the spec and Secrets of a sealed backup"),
-    _guard(protocols.plan_switch, "Enter the next stage of a switch between HTTP and HTTPS"),
+    _guard(protocols.plan_switch, "Enter the next stage of the move to HTTPS"),
     _guard(configuration.plan_config, "Write the secret values of `spec.config`"),
 )
 
@@ -81,7 +80,7 @@ _SERVERS = (
     Row(volumes.plan_terminating_stateful_set, "Wait until a deleted StatefulSet is gone"),
     Row(importing.plan_import, "Run an import's dry run, and wait for its approval"),
     _basis(seed.plan_secrets, "Create the CA, keys and certificates"),
-    _skipped_if_refused(profile.plan_recovery_key, "Create the profile's recovery key"),
+    _skipped_if_refused(recovery_key.plan_recovery_key, "Create the recovery key"),
     _basis(children.plan_children, "Create missing objects, and revert changes to them"),
     _basis(patches.plan_second_route, "Copy the route to the second IP family"),
     _basis(policies.plan_spare_policy, "Delete unused NetworkPolicies"),
@@ -148,12 +147,9 @@ _REST = (
     _never_blocking(patches.plan_labels, "Apply `spec.labels` to Secrets and PVCs"),
     _never_blocking(refusals.plan_first_refusal, "Report a step that was skipped", _IDLE),
     _never_blocking(
-        protocols.plan_switch_wait, "Report what a switch of protocols awaits", (Need.AWAKE, *_IDLE)
+        protocols.plan_switch_wait, "Report what the move to HTTPS awaits", (Need.AWAKE, *_IDLE)
     ),
     Row(backup_status.plan_backup_report, "Tell the zone the state of its backups", _QUORUM),
-    _never_blocking(
-        protection.plan_protection, "Protect the credentials", (Need.QUORUM, Need.IDLE_OR_FENCED)
-    ),
 )
 
 ORDER = (

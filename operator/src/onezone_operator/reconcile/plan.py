@@ -9,6 +9,7 @@ from onezone_operator.reconcile.healing import explain_lost_node
 from onezone_operator.reconcile.order import ORDER
 from onezone_operator.reconcile.refusals import explain_refusals
 from onezone_operator.reconcile.rows import run_table
+from onezone_operator.reconcile.servers.upgrade import hold_defaults
 from onezone_operator.reconcile.steps import Nothing, Step, Wait, WaitForCatchUp
 
 
@@ -21,6 +22,7 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
         return Nothing("Deleted", "The OneZone is being deleted")
     if zone.spec.paused:
         return Nothing("Paused", "The operator is paused for this zone (spec.paused)")
+    zone = hold_defaults(zone, observed)
     step = run_table(ORDER, Facts(zone, observed, now))
     assert step is not None  # The last row of the servers always returns one.
     if not isinstance(step, Wait | WaitForCatchUp):

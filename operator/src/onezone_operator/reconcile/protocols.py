@@ -1,18 +1,15 @@
-"""Plans the switch of the API between HTTP and HTTPS.
+"""Plans how a zone of 0.7 moves from HTTP to HTTPS, in the rollout that upgrades it.
 
-A server that takes only HTTP must never run beside one that takes only HTTPS, since followers
-forward calls. So a switch has three stages, and the way back is the same:
-
-1. The servers are rolled to both protocols.
-2. The operator's clients move to the new scheme.
-3. The servers are rolled to the new protocol alone.
+1. The servers get their certificate with their image, and take both protocols.
+2. The operator's clients move to HTTPS. Until then, the operator holds the zone's level.
+3. The level rises, which ends plain HTTP without a restart.
 
 The next stage is derived from the pods and the servers' reports. It is written to the status before
 anything acts on it, and all builders and clients read it from there, as ``OneZone.api``.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 
@@ -28,60 +25,70 @@ from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.objects.drift import plan_drift
 from onezone_operator.reconcile.quorum import Diagnosis, diagnose
 from onezone_operator.reconcile.servers.membership import own_members
-from onezone_operator.reconcile.servers.upgrade import find_outdated
+from onezone_operator.reconcile.servers.upgrade import (
+    FLOOR,
+    changes_image,
+    is_left_behind,
+    is_stopped,
+    zone_level,
+)
 from onezone_operator.reconcile.steps import SetZoneEndpoint, SwitchProtocols, Wait
-from onezone_operator.resources.configuration import read_protocols
-from onezone_operator.resources.tls import is_named, read_pod_tls
+from onezone_operator.resources.tls import is_named, read_protocols
 
-_OPPOSITE: dict[Protocols, Protocols] = {"HTTP": "HTTPS", "HTTPS": "HTTP"}
+_HTTP = TlsStatus(protocols="HTTP", scheme="http")
+_OFFERED = TlsStatus(protocols="Both", scheme="http")
+_MOVED = TlsStatus(protocols="Both")
+_ENDED = TlsStatus(keeps_template=True)
+_HTTPS = TlsStatus()
 
 
 @dataclass(frozen=True, slots=True)
 class Stage:
-    """What ``status.tls`` must say now, and what keeps it from moving towards the spec."""
+    """What ``status.tls`` must say now.
+
+    Attributes:
+        wait: what holds back the next stage.
+        needs_hold: whether a rise of the zone's level would cut off a client.
+    """
 
     status: TlsStatus
     wait: Wait | None = None
+    needs_hold: bool = False
 
 
 def choose_stage(zone: OneZone, observed: ObservedZone, now: datetime) -> Stage:
-    """Return the value that ``status.tls`` should have now, and any wait that holds it back.
+    """Return the value that ``status.tls`` should have now, and what follows from it.
 
-    It moves towards ``spec.tls`` by at most one stage. A status that is missing or contradicts the
-    pods is first derived from their template. A zone with neither pods nor a StatefulSet skips the
-    stages.
+    A status that is missing or contradicts the pods is first derived from their template. A zone
+    with neither pods nor a StatefulSet skips the stages.
     """
-    wanted = zone.spec.tls.target
     live = observed.objects.get(("StatefulSet", zone.name))
-    template = read_pod_tls(live["spec"]["template"]["spec"]) if live is not None else None
-    present = {pod.protocols for pod in observed.pods if pod.protocols is not None}
-    if template is not None:
-        present.add(template.protocols)
-    if not present:
-        return Stage(wanted)
-    current = zone.status.tls
-    if current is None or _OPPOSITE.get(current.protocols) in present:
-        # The status was lost or restored.
-        current = template or wanted
-        if "HTTPS" in present and current.protocols == "Both":
-            current = current.at("Both", "https")
-    if current == wanted and present == {wanted.protocols}:
-        return Stage(wanted)
-    if zone.spec.paused or plan_not_allowed(zone, observed):
+    template = read_protocols(live["spec"]["template"]["spec"]) if live is not None else None
+    present = {each for each in (template, *(pod.protocols for pod in observed.pods)) if each}
+    current = _confirm(zone.status.tls, present)
+    if current == _HTTPS and not zone.api.holds_level:
         return Stage(current)
-    if zone.spec.tls.enabled:
-        current = wanted.at(current.protocols, current.scheme)
-    held, refusal = choose_config(zone, observed)
-    if refusal is not None and held.oned_conf is not None:
-        # The zone keeps its oned.conf, which the pods must fit.
-        return Stage(current.at(read_protocols(held.oned_conf), current.scheme))
-    return _advance(zone, observed, current, present, now)
+    diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
+    has_risen = (zone_level(zone, observed) or 0) > FLOOR
+    if current.protocols == "HTTPS":
+        is_free = current == _HTTPS or is_stopped(observed) or changes_image(zone, observed)
+        stage = Stage(_HTTPS if is_free else _ENDED)
+    elif has_risen:
+        # Whoever let it rise, plain HTTP has ended. ENDPOINT is read only before the last stage.
+        is_done = current == _MOVED and not any(_unmoved_endpoint(zone, observed, diagnosis))
+        stage = Stage(_ENDED if is_done and "HTTP" not in present else _MOVED)
+    elif is_left_behind(zone, observed):
+        # After a rollback of the image, servers that know the next level may still run.
+        stage = Stage(current, needs_hold=bool(zone.api.holds_level))
+    else:
+        stage = _advance(zone, observed, diagnosis, current, present=present, now=now)
+    return _with_hold(zone, diagnosis, stage)
 
 
 def plan_switch(zone: OneZone, stage: Stage) -> SwitchProtocols | None:
-    """Plan to record the stage in the status if its protocols or scheme are new, or return None."""
-    is_new = (stage.status.protocols, stage.status.scheme) != (zone.api.protocols, zone.api.scheme)
-    return SwitchProtocols(stage.status) if is_new else None
+    """Plan to record the stage in the status if it changes what is built, or return None."""
+    before, after = (it.model_copy(update={"holds_level": None}) for it in (zone.api, stage.status))
+    return None if before == after else SwitchProtocols(stage.status)
 
 
 def plan_switch_wait(stage: Stage) -> Wait | None:
@@ -89,35 +96,65 @@ def plan_switch_wait(stage: Stage) -> Wait | None:
     return stage.wait
 
 
+def _confirm(recorded: TlsStatus | None, present: set[Protocols]) -> TlsStatus:
+    """Return the ``recorded`` stage, or the one that fits the protocols of pods and template."""
+    if present <= {"HTTPS"} or ("HTTPS" in present and "HTTP" not in present):
+        return _HTTPS
+    if recorded is None or (recorded.protocols == "HTTPS" and "HTTP" in present):
+        return _HTTP if present == {"HTTP"} else _OFFERED
+    return recorded.model_copy(update={"holds_level": None})
+
+
 def _advance(
     zone: OneZone,
     observed: ObservedZone,
+    diagnosis: Diagnosis,
     current: TlsStatus,
+    *,
     present: set[Protocols],
     now: datetime,
 ) -> Stage:
     """Return the stage after ``current`` if it is safe to enter, or else ``current`` with a wait.
 
-    ``present`` holds the protocols of the existing pods and of their template.
+    The zone's level has not risen yet. ``present`` has the protocols of the pods and the template.
     """
-    wanted = zone.spec.tls.target
-    if current == wanted:
-        return Stage(wanted)
-    diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
-    lacking = _wait_for_certificate(zone, observed, now) if current.scheme == "http" else None
-    if current.protocols != "Both":
-        if outdated := find_outdated(observed):
-            message = f"The change of spec.tls waits: {outdated}"
-            return Stage(current, Wait("LevelTooLow", message, is_slow=True))
-        wait = _wait("a leader") if diagnosis.leader is None else lacking
-        return Stage(current, wait) if wait else Stage(current.at("Both", current.scheme))
-    if current.scheme != wanted.scheme:
-        wait = lacking or _wait_for_servers(zone, observed, diagnosis, present)
-        return Stage(current, wait) if wait else Stage(current.at("Both", wanted.scheme))
-    if wanted.protocols in present:
-        return Stage(wanted)  # The spec was reverted, and no client has moved.
-    client = next(_unmoved_clients(zone, observed, diagnosis, now), None)
-    return Stage(current, _wait(client)) if client else Stage(wanted)
+    if current == _MOVED and ("HTTP" not in present or is_stopped(observed)):
+        client = next(_unmoved_clients(zone, observed, diagnosis, now), None)
+        leader = diagnosis.leader
+        is_held = bool(leader and leader.level and leader.level.is_held)
+        if client is None or not is_held:
+            return Stage(current)
+        is_wanted = zone.spec.update_strategy.hold_level
+        return Stage(current, None if is_wanted else _wait(client), needs_hold=True)
+    current = _HTTP if current == _HTTP else _OFFERED
+    if zone.spec.paused or plan_not_allowed(zone, observed):
+        return Stage(current, needs_hold=True)
+    if choose_config(zone, observed)[1] is not None:
+        return Stage(current, needs_hold=True)  # The pods must fit the oned.conf that they keep.
+    if wait := _wait_for_certificate(zone, observed, now):
+        return Stage(current, wait, needs_hold=True)
+    if is_stopped(observed):
+        return Stage(_MOVED)
+    if current == _HTTP:
+        return Stage(_OFFERED, needs_hold=True)
+    wait = _wait_for_servers(zone, observed, diagnosis, present)
+    return Stage(current if wait else _MOVED, wait, needs_hold=True)
+
+
+def _with_hold(zone: OneZone, diagnosis: Diagnosis, stage: Stage) -> Stage:
+    """Return ``stage`` with the record of whether the hold on the level is the operator's own.
+
+    Only that one is released. A standby cannot be held, and follows its primary's level.
+    """
+    leader = diagnosis.leader
+    if leader is not None and leader.standby is not None:
+        return replace(stage, needs_hold=False)
+    is_own = bool(zone.api.holds_level)
+    if zone.spec.update_strategy.hold_level:
+        is_own = False
+    elif leader is not None and leader.level is not None and leader.level.is_held is False:
+        is_own = stage.needs_hold
+    return replace(stage, status=stage.status.model_copy(update={"holds_level": is_own or None}))
 
 
 def _wait_for_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -> Wait | None:
@@ -149,7 +186,7 @@ def _wait_for_certificate(zone: OneZone, observed: ObservedZone, now: datetime) 
         )
     else:
         return None
-    return Wait("ApiCertificateUnusable", f"HTTPS is not enabled: the certificate {problem}")
+    return Wait("ApiCertificateUnusable", f"HTTPS waits: the certificate {problem}")
 
 
 def _wait_for_servers(
@@ -162,8 +199,7 @@ def _wait_for_servers(
     # A container that restarts reads the oned.conf of that moment, whatever its pod's template.
     for member in own_members(zone, diagnosis.members).values():
         report = observed.reports.get(member.name)
-        has_https = report is not None and "api" in report.certificates
-        if not has_https or not member.endpoint.startswith("http://"):
+        if report is None or "api" not in report.certificates:
             return _wait(f"{member.name} to take both protocols. If this lasts, delete its pod")
     return None
 
@@ -171,41 +207,43 @@ def _wait_for_servers(
 def _unmoved_clients(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Iterator[str]:
-    """Yield a description of each thing that keeps the servers from dropping the old protocol.
+    """Yield a description of each thing that still depends on plain HTTP.
 
     Examples are "the restart of FireEdge and OneFlow" and "the end of a running backup".
     """
-    leader = diagnosis.leader
+    yield from _unmoved_endpoint(zone, observed, diagnosis)
     drift = partial(plan_drift, zone, observed)
-    if leader is None:
-        yield "a leader"
-        return
-    if leader.activation == "active" and observed.zone_endpoint is None:
-        yield f"an answer by {zone.api.scheme}: {observed.zone_endpoint_problem or 'none yet'}"
-    if plan_zone_endpoint(zone, observed):
-        yield "the zone's new ENDPOINT"
     if plan_console(zone, observed):
         yield "the console's Service and Ingress"
     if zone.spec.has_companions and any(plan_companions(zone, observed, diagnosis, drift, now)):
         yield "the restart of FireEdge and OneFlow"
-    if any(job.state == "Running" for job in observed.jobs):
+    if any(job.state == "Running" and job.uses_http for job in observed.jobs):
         yield "the end of a running backup"
 
 
+def _unmoved_endpoint(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Iterator[str]:
+    """Yield what is missing until the zone has answered by HTTPS, with a usable ENDPOINT."""
+    if (leader := diagnosis.leader) is None:
+        yield "a leader"
+    elif leader.activation == "active" and observed.zone_endpoint is None:
+        yield f"an answer by HTTPS: {observed.zone_endpoint_problem or 'none yet'}"
+    elif plan_zone_endpoint(zone, observed):
+        yield "the zone's new ENDPOINT"
+
+
 def plan_zone_endpoint(zone: OneZone, observed: ObservedZone) -> SetZoneEndpoint | None:
-    """Plan to update the zone's ENDPOINT if it is the default URL with the old scheme.
+    """Plan to move the zone's ENDPOINT to HTTPS if it is the default URL, once clients use that.
 
     Otherwise, or without a leader, return None. FireEdge calls that URL, and so do the clients of a
     federation that switch zones.
     """
     url = partial(naming.zone_endpoint, zone.name, zone.namespace)
-    stale = url(scheme="http" if zone.api.is_https else "https")
-    if observed.zone_endpoint != stale:
+    if not zone.api.is_https or observed.zone_endpoint != url(scheme="http"):
         return None
     leader = diagnose(observed, zone_uuid=zone_uuid(zone, observed)).leader
-    return None if leader is None else SetZoneEndpoint(leader.name, url(scheme=zone.api.scheme))
+    return None if leader is None else SetZoneEndpoint(leader.name, url(scheme="https"))
 
 
 def _wait(awaited: str) -> Wait:
-    """Return the ``Wait`` whose message says that the change of spec.tls waits for ``awaited``."""
-    return Wait("ProtocolsSwitching", f"The change of spec.tls waits for {awaited}")
+    """Return the ``Wait`` whose message says that the move to HTTPS waits for ``awaited``."""
+    return Wait("ProtocolsSwitching", f"The move to HTTPS waits for {awaited}")

@@ -21,7 +21,7 @@ class BundleStep(Step):
 
 @dataclass(frozen=True, slots=True)
 class CreateRecoveryKey(BundleStep):
-    """Generate the profile's recovery key, and store it with its sealing key in a new Secret."""
+    """Generate the zone's recovery key, and store it with its sealing key in a new Secret."""
 
     event = "RecoveryKeyCreated"
 

@@ -461,16 +461,17 @@ class HoldLevel(Step):
 
     leader: str
     is_held: bool
+    why: str = "as spec.updateStrategy.holdLevel says"
 
     @property
     def sentence(self) -> str:
         act = "Holding the zone's level" if self.is_held else "Releasing the zone's level"
-        return f"{act}, as spec.updateStrategy.holdLevel says"
+        return f"{act}, {self.why}"
 
 
 @dataclass(frozen=True, slots=True)
 class SwitchProtocols(Step):
-    """Enter a stage of a change of spec.tls. The status that announces the step records it."""
+    """Enter a stage of the move to HTTPS. The status that announces the step records it."""
 
     event = "ProtocolsSwitched"
 
@@ -480,7 +481,7 @@ class SwitchProtocols(Step):
     def sentence(self) -> str:
         protocols = self.stage.protocols
         taken = "HTTP and HTTPS" if protocols == "Both" else f"only {protocols}"
-        return f"Following spec.tls: servers are to take {taken}, clients use {self.stage.scheme}"
+        return f"Moving to HTTPS: servers take {taken}, clients use {self.stage.scheme}"
 
 
 @dataclass(frozen=True, slots=True)

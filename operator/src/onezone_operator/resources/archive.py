@@ -23,7 +23,7 @@ def render_archive(zone: OneZone) -> str:
     """Return the ARCHIVE line of oned.conf, or "" without an archive."""
     if (archive := zone.spec.archive) is None:
         return ""
-    encrypt = ', ENCRYPT = "YES"' if archive.encrypted else ""
+    encrypt = ', ENCRYPT = "YES"' if archive.encrypted else ""  # It counts below level 9.
     return (
         f'ARCHIVE = [ LOCATION = "{archive_location(archive.storage, zone.name)}",'
         f" INTERVAL = {archive.interval_seconds},"

@@ -8,7 +8,6 @@ from collections.abc import Mapping, Sequence
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.models.tls import Protocols
 from onezone_operator.models.zone_config import Setting, parse_settings
 from onezone_operator.resources.archive import render_archive
 from onezone_operator.resources.cloud_metrics import render_cloud_metrics
@@ -20,7 +19,6 @@ from onezone_operator.resources.standby import render_standby
 _LOG_LEVELS = {"error": 0, "warning": 1, "info": 2, "debug": 3}
 _IDENTITY = 'MODE = "STANDALONE", ZONE_ID = 0, SERVER_ID = "AUTO", MASTER_ONED = ""'
 """Fits every zone, also a federated one: the database has its role and ID."""
-_ALLOW_HTTP = 'ALLOW_HTTP = "yes"'
 _POINTER = "# The servers read the complete file from Secret"
 
 
@@ -136,9 +134,9 @@ def _onegate(zone: OneZone) -> str:
 
 
 def _proxies(zone: OneZone) -> str:
-    """Return the TRUSTED_PROXIES line, or "" without ``spec.trustedProxies``."""
-    networks = " ".join(zone.spec.trusted_proxies)
-    return f'TRUSTED_PROXIES = "{networks}"\n' if networks else ""
+    """Return the lines for ``spec.trustedProxies`` and ``spec.tls.proxies``, if they are set."""
+    lists = {"TRUSTED_PROXIES": zone.spec.trusted_proxies, "TLS_PROXIES": zone.spec.tls.proxies}
+    return "".join(f'{name} = "{" ".join(items)}"\n' for name, items in lists.items() if items)
 
 
 def _password_length(zone: OneZone) -> str:
@@ -148,10 +146,11 @@ def _password_length(zone: OneZone) -> str:
 
 
 def _token_expiry(zone: OneZone) -> str:
-    """Return the STRICT_TOKEN_EXPIRY line, or "" without ``spec.strictTokenExpiry``."""
-    if (is_strict := zone.spec.strict_token_expiry) is None:
+    """Return the STRICT_TOKEN_EXPIRY line that servers of 0.7 had, so that they stay strict."""
+    is_strict = zone.spec.strict_token_expiry
+    if not zone.may_run_0_7 or (is_strict is None and zone.spec.profile is None):
         return ""
-    return f"STRICT_TOKEN_EXPIRY = {'YES' if is_strict else 'NO'}\n"
+    return f"STRICT_TOKEN_EXPIRY = {'NO' if is_strict is False else 'YES'}\n"
 
 
 def _audit(zone: OneZone) -> str:
@@ -190,19 +189,11 @@ def _api_tls(zone: OneZone) -> str:
         "CA": naming.AUTHORITY_KEY,
     }
     items = [f'{item} = "{naming.TLS_DIRECTORY}/{name}"' for item, name in names.items()]
-    if zone.api.protocols == "Both":
-        items.append(_ALLOW_HTTP)
+    if zone.api.server_scheme == "http":
+        items.append('ALLOW_HTTP = "yes"')
     if seconds := zone.spec.tls.hsts_max_age_seconds:
         items.append(f"HSTS_MAX_AGE = {seconds}")
     return f"API_TLS = [ {', '.join(items)} ]\n"
-
-
-def read_protocols(oned_conf: str) -> Protocols:
-    """Return the protocols that an oned.conf was rendered for."""
-    line = next((it for it in oned_conf.splitlines() if it.startswith("API_TLS = ")), None)
-    if line is None:
-        return "HTTP"
-    return "Both" if _ALLOW_HTTP in line else "HTTPS"
 
 
 def config_digest(zone: OneZone) -> str:

@@ -266,7 +266,7 @@ def _tls_mounts(zone: OneZone) -> list[dict[str, Any]]:
 def _tls_volumes(zone: OneZone) -> list[dict[str, Any]]:
     """Return the volume of the API's certificate, or [] for plain HTTP."""
     secret: dict[str, Any] = {"secretName": api_secret_name(zone), "defaultMode": 0o440}
-    if zone.api_secret_ref is not None:
+    if zone.spec.tls.secret_ref is not None:
         # A user's Secret may hold other keys: mount only those that servers need.
         secret["items"] = [{"key": key, "path": key} for key in naming.TLS_KEYS]
     return [{"name": "tls", "secret": secret}] if zone.api.protocols != "HTTP" else []

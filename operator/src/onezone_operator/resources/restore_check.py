@@ -21,7 +21,7 @@ from onezone_operator.resources.metadata import build_job_annotations, build_met
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.pod import build_token_access
 from onezone_operator.resources.pod_settings import adapt_pod
-from onezone_operator.resources.sealing import build_recovery_access
+from onezone_operator.resources.sealing import build_one_key_access, build_recovery_access
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.storages import build_access_to
 
@@ -52,7 +52,9 @@ def build_check_job(
     access = build_access_to(storage, read_only=True) + build_recovery_access(key)
     access += build_outbound_access(zone.spec.outbound)
     command = ["onedb", "restore-check", location, *_options(target)]
-    if zone.is_unsealing:
+    if not zone.is_unsealing:
+        access += build_one_key_access(zone)
+    else:
         command.append(f"--to-secret={naming.bundle_secret_name(zone.name)}")
         access += build_token_access()
     container = {

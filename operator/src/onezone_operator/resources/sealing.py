@@ -30,6 +30,17 @@ def build_recovery_access(key: SecretReference | None, *, volume: str = "recover
     return Access((variable,)) + _mount(volume, key.name, _RECOVERY_DIRECTORY, items=items)
 
 
+def build_one_key_access(zone: OneZone) -> Access:
+    """Return the mount of ``one_key`` beside ONE_AUTH. It opens the archive, and some backups."""
+    directory = "/etc/one/auth"
+    variable = {"name": "ONE_AUTH", "value": f"{directory}/{naming.AUTH_KEY}"}
+    # A new zone has only the Secret that its author has provided.
+    is_new = not zone.status.bootstrapped
+    secret = zone.auth_secret_name if is_new else naming.peers_secret_name(zone.name)
+    items = [{"key": naming.ONE_KEY, "path": naming.ONE_KEY}]
+    return Access((variable,)) + _mount("one-key", secret, directory, items=items)
+
+
 def _mount(volume: str, secret: str, directory: str, **options: Any) -> Access:
     """Return a Secret's volume and mount. It is optional, so that a server starts without it."""
     source = {"secretName": secret, "defaultMode": 0o440, "optional": True, **options}

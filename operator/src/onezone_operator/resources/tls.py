@@ -4,10 +4,9 @@ import ipaddress
 from collections.abc import Collection
 
 from onezone_operator import naming
-from onezone_operator.models.base import SecretReference
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.models.tls import TlsStatus
+from onezone_operator.models.tls import Protocols
 from onezone_operator.resources.metadata import build_labels, build_metadata, with_digest
 
 _CLUSTER_DOMAIN = "cluster.local"
@@ -15,31 +14,20 @@ _CLUSTER_DOMAIN = "cluster.local"
 
 def api_secret_name(zone: OneZone) -> str:
     """Return the name of the Secret with the API's certificate: the user's, or else the default."""
-    reference = zone.api_secret_ref
+    reference = zone.spec.tls.secret_ref
     return reference.name if reference is not None else naming.tls_secret_name(zone.name)
 
 
-def read_pod_tls(spec: Manifest) -> TlsStatus | None:
-    """Return which API protocols a pod's ``spec`` serves, and any user's certificate Secret.
-
-    Return None if the pod has no ``oned`` container.
-    """
+def read_protocols(spec: Manifest) -> Protocols | None:
+    """Return the protocols that a pod's ``spec`` was built for; None if it runs no ``oned``."""
     containers = spec.get("containers", ())
     server = next((it for it in containers if it.get("name") == naming.CONTAINER), None)
     if server is None:
         return None
-    secret = next(
-        (volume.get("secret") for volume in spec.get("volumes", ()) if volume["name"] == "tls"),
-        None,
-    )
-    mounts = {mount["mountPath"] for mount in server.get("volumeMounts", ())}
-    if secret is None or naming.TLS_DIRECTORY not in mounts:
-        return TlsStatus(protocols="HTTP", scheme="http")
-    reference = SecretReference(name=secret["secretName"]) if secret.get("items") else None
+    if all(mount["mountPath"] != naming.TLS_DIRECTORY for mount in server.get("volumeMounts", ())):
+        return "HTTP"
     variables = {variable["name"]: variable.get("value", "") for variable in server.get("env", ())}
-    if variables.get("ONED_SERVER_ENDPOINT", "").startswith("https:"):
-        return TlsStatus(protocols="HTTPS", scheme="https", secret_ref=reference)
-    return TlsStatus(protocols="Both", scheme="http", secret_ref=reference)
+    return "HTTPS" if variables.get("ONED_SERVER_ENDPOINT", "").startswith("https:") else "Both"
 
 
 def is_named(host: str, names: Collection[str]) -> bool:
@@ -64,7 +52,7 @@ def api_hosts(zone: OneZone, service: Manifest | None = None) -> tuple[str, ...]
         hosts.append(f"{name}.{namespace}.svc.{_CLUSTER_DOMAIN}")
     servers = f"*.{naming.servers_service_name(zone.name)}.{namespace}.svc"
     hosts += [servers, f"{servers}.{_CLUSTER_DOMAIN}", *spec.tls.dns_names, *spec.tls.ip_addresses]
-    if zone.profile is not None and spec.tls.is_own:
+    if spec.tls.is_own:
         hosts += ["localhost", "127.0.0.1"]  # for kubectl port-forward
     pinned = spec.endpoint.metallb.address if spec.endpoint.metallb is not None else None
     addresses = f"{spec.endpoint.load_balancer_ip or ''},{pinned or ''}".split(",")

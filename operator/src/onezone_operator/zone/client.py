@@ -166,10 +166,6 @@ class ZoneClient:
             address, "one.zone.reportbackup", session, address.zone_id, deadline, report.has_failed
         )
 
-    async def protect_credentials(self, address: ApiAddress, session: str) -> None:
-        """Make the zone hash and encrypt its stored credentials from now on. Idempotent."""
-        await self._call(address, "one.zone.protectcredentials", session, address.zone_id)
-
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         """Stop the zone level (the version of stored formats) from rising, or allow it again."""
         await self._call(address, "one.zone.holdlevel", session, address.zone_id, held)

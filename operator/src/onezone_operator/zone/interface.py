@@ -94,10 +94,6 @@ class ZoneApi(Protocol):
         """Tell the zone whether backups are failing, and when the next is overdue. Idempotent."""
         ...
 
-    async def protect_credentials(self, address: ApiAddress, session: str) -> None:
-        """Make the zone hash and encrypt its stored credentials from now on. Idempotent."""
-        ...
-
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         """Stop the zone level (the version of stored formats) from rising, or allow it again."""
         ...

@@ -95,7 +95,7 @@ def plan_backups(
         step = _report_waiting(backup, "Waiting", lost.message, now, is_refused=True)
         return unless_refused(zone, observed, step)
     return (
-        unless_refused(zone, observed, _plan_volume(zone, observed))
+        unless_refused(zone, observed, _plan_volume(zone, observed, now))
         or unless_refused(zone, observed, _plan_taking(zone, observed, diagnosis, now))
         or unless_refused(zone, observed, _plan_schedule(zone, observed, now))
         or unless_refused(zone, observed, _plan_retention(zone, observed, now))
@@ -103,7 +103,7 @@ def plan_backups(
 
 
 def explain_lost_backups(zone: OneZone, observed: ObservedZone) -> Wait | None:
-    """Return a ``Wait`` if the profile's PVC is deleted although it has backups, or else None.
+    """Return a ``Wait`` if the default PVC is deleted although it has backups, or else None.
 
     It is not created again until those are deleted, or they would seem to be in the empty one.
     """
@@ -143,7 +143,7 @@ def plan_deposit(zone: OneZone, observed: ObservedZone) -> Step | None:
     """
     if zone.spec.sealing is None or observed.sealing.has_deposit or observed.statefulset is None:
         return None
-    if zone.has_profile_key and observed.sealing.profile_key in {None, "Missing"}:
+    if zone.has_default_key and observed.sealing.default_key in {None, "Missing"}:
         return None
     backup = active_backup(zone, observed)
     is_running = backup is not None and any(
@@ -152,11 +152,19 @@ def plan_deposit(zone: OneZone, observed: ObservedZone) -> Step | None:
     return None if is_running else WriteDeposit()
 
 
-def _plan_volume(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to create the profile's PVC if a backup needs it, or return None."""
-    if not observed.lacks_backup_volume or active_backup(zone, observed) is None:
+def _plan_volume(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
+    """Plan to create the default PVC if a backup needs it, or to fail that backup; or None."""
+    backup = active_backup(zone, observed)
+    if not observed.lacks_backup_volume or backup is None or zone.spec.backup is None:
         return None
-    return CreateObject(build_backup_claim(zone, backup_claim_name(zone.name)), "for the backups")
+    storage = zone.spec.backup.storage
+    if storage is None or backup.spec.storage not in (None, storage):
+        return None
+    if refused := find_refused_storage(storage, observed.allowed):
+        return _status_step(backup, Verdict("False", NOT_ALLOWED, refused), now)
+    step = CreateObject(build_backup_claim(zone, backup_claim_name(zone.name)), "for the backups")
+    refusal = find_refusal(zone, observed, step)
+    return step if refusal is None else fail_backup(backup, refusal.message, now)
 
 
 def _plan_taking(
@@ -204,7 +212,7 @@ def _plan_taking(
     if job.state == "Succeeded" and report is not None:
         return _succeed(backup, report, now)
     reason = _failure(job)
-    if backup.status.attempts < ATTEMPTS_MAX and _is_sealed(backup) == bool(zone.spec.sealing):
+    if backup.status.attempts < ATTEMPTS_MAX and _is_sealed(backup) == _seals(zone, observed):
         return _try_again(observed, diagnosis, backup, reason, now)
     return fail_backup(backup, reason, now)
 
@@ -245,18 +253,19 @@ def _begin(
     refused = find_refused_storage(storage, observed.allowed, namespace=zone.namespace)
     if refused is not None:
         return _status_step(backup, Verdict("False", NOT_ALLOWED, refused), now)
-    server = _choose_server(observed, diagnosis, (), seals=zone.spec.sealing is not None)
+    seals = _seals(zone, observed)
+    server = _choose_server(observed, diagnosis, (), seals=seals)
     if server is None:
         text = "Waiting for a server that is ready and healthy"
-        if any(pod.seals != (zone.spec.sealing is not None) for pod in observed.pods):
-            text += ", and has restarted since spec.sealing was changed"
+        if any(pod.seals != seals for pod in observed.pods):
+            text += ", and has restarted with the sealing key"
         return _report_waiting(backup, "Waiting", text, now)
     record: dict[str, Any] = {
         "started_at": timestamp(now),
         "attempts": 1,
         "server": server,
         "storage": storage,
-        "location": _location(zone, backup, storage),
+        "location": _location(zone, backup, storage, seals=seals),
     }
     return _status_step(
         backup, Verdict("Unknown", "Running", f"Taking the backup from {server}"), now, **record
@@ -313,9 +322,19 @@ def _choose_server(
     return None if best is None else best.name
 
 
-def _location(zone: OneZone, backup: OneZoneBackup, storage: BackupStorage) -> str:
+def _seals(zone: OneZone, observed: ObservedZone) -> bool:
+    """Return True if the next backup is sealed.
+
+    Servers of 0.7 get the default key with their upgrade, which may wait for a maintenance window.
+    Until the first one has it, backups go on as before.
+    """
+    is_early = zone.has_default_key and not any(pod.seals for pod in observed.pods)
+    return zone.spec.sealing is not None and not is_early
+
+
+def _location(zone: OneZone, backup: OneZoneBackup, storage: BackupStorage, *, seals: bool) -> str:
     """Return the file's URL. The uid makes it unique if the backup's name is reused."""
-    suffix = SEALED_SUFFIX if zone.spec.sealing else ".bck"
+    suffix = SEALED_SUFFIX if seals else ".bck"
     return file_location(storage, zone.name, f"{backup.name}-{backup.uid[:8]}{suffix}")
 
 
@@ -389,8 +408,21 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
         return None
     if any(not backup.is_finished for backup in scheduled):
         return None
+    if not covered_times and not _may_begin_default_schedule(zone, observed):
+        return None
     manifest = build_scheduled_backup(zone, stamp=f"{latest:%Y%m%d%H%M}", moment=timestamp(latest))
     return CreateObject(manifest, "as scheduled")
+
+
+def _may_begin_default_schedule(zone: OneZone, observed: ObservedZone) -> bool:
+    """Return False while a first backup that nobody asked for could get in the zone's way.
+
+    Under a quota, the servers' PVCs and pods come first. So does an upgrade from 0.7.
+    """
+    if zone.stated is None or (zone.stated.backup and zone.stated.backup.schedule):
+        return True
+    has_servers = len(observed.ready_servers) >= zone.spec.replicas
+    return has_servers and zone.api.is_https and _seals(zone, observed)
 
 
 def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:

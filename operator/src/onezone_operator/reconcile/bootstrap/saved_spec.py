@@ -13,10 +13,10 @@ from pydantic import ValidationError
 
 from onezone_operator.errors import BadConfig, Invalid
 from onezone_operator.models.copies import ADDRESSES, Path, without
+from onezone_operator.models.metadata import read_applied
 from onezone_operator.models.observed import Manifest, ObjectKey, ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
-from onezone_operator.models.profile import read_applied
-from onezone_operator.models.profile_status import ProfileStatus
+from onezone_operator.models.profile import ProfileStatus
 from onezone_operator.models.sealing import Bundle
 from onezone_operator.models.zone_config import parse_settings, secret_names
 from onezone_operator.reconcile.allowed_fields import ZONE_RULES, evaluate
@@ -138,7 +138,7 @@ def inherit(
     saved = without(saved, reasons)
     first = complete(live, without(saved, _EXCLUSIVE))
     final = complete(live, saved)
-    restored = zone.model_copy(update={"spec": parse(final, extra="forbid"), "profile": None})
+    restored = zone.model_copy(update={"spec": parse(final, extra="forbid"), "stated": None})
     profile = None if ("profile",) in ignored else bundle.profile
     return Inheritance(first, restored, merge_patch(first, final), left_out, profile)
 
@@ -177,7 +177,7 @@ def _merge(spec: Manifest, stated: Manifest, saved: Manifest, parent: Path) -> M
     ``parent`` is the path of this section. A section that its author has disabled is left as it is.
     So is a stated list, attribute of config, or field in ``_WHOLE``.
     """
-    if "enabled" in stated and spec.get("enabled") is False:
+    if "enabled" in stated and spec.get("enabled") is False and parent != ("tls",):
         return spec
     merged = dict(spec)
     for key, value in saved.items():
@@ -195,9 +195,8 @@ def _stated(live: Manifest) -> Manifest:
     The API server fills in defaults. A field that was set to its default therefore counts only if
     client-side or server-side apply has recorded it.
     """
-    metadata = live["metadata"]
     spec = OneZoneSpec.model_validate(live["spec"])
-    applied = read_applied(metadata.get("annotations") or {}, metadata.get("managedFields") or ())
+    applied = read_applied(live["metadata"])
     documents = [spec.model_dump(by_alias=True, exclude_defaults=True), *applied]
     tree: Manifest = {}
     for document in documents:
@@ -209,7 +208,7 @@ def _add_keys(tree: Manifest, document: Any) -> None:
     """Add a document's nested keys to ``tree`` in place."""
     if isinstance(document, dict):
         for key, value in document.items():
-            _add_keys(tree.setdefault(key, {}), value)
+            _add_keys(tree.setdefault(key.removeprefix("f:"), {}), value)
 
 
 def parse(spec: Manifest, *, extra: Literal["ignore", "forbid"]) -> OneZoneSpec:

@@ -33,8 +33,10 @@ def find_key_problem(source: Source, observed: ObservedZone) -> str | None:
 
     Return None if the key is available, or if the source needs none.
     """
+    if source.is_key_found:
+        return None
     if source.key is None:
-        if not source.is_sealed:
+        if not source.needs_key:
             return None
         return (
             f"{source.location} needs its recovery key: name its Secret in recoveryKeySecretRef, or"
@@ -61,8 +63,8 @@ def checked_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStora
     """Return the storages that the Jobs of pending checks must reach."""
     tasks = (task for task in observed.tasks if not task.is_finished)
     sources = [checked_source(zone, observed, task) for task in tasks]
-    if not zone.status.bootstrapped and zone.recovery_key is not None:
-        sources.append(source_of_zone(zone, observed))
+    if not zone.status.bootstrapped and (first := source_of_zone(zone, observed)) and first.key:
+        sources.append(first)
     return tuple(source.storage for source in sources if source and source.storage)
 
 

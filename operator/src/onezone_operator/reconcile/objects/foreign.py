@@ -46,8 +46,8 @@ def _is_provided(zone: OneZone, name: str, secret: Manifest) -> bool:
     """Return True if the user or cert-manager may supply this Secret, so that it is no conflict."""
     tls = zone.spec.tls
     credentials = zone.spec.credentials_secret_ref
-    if zone.has_api_certificate and not tls.is_own and name == api_secret_name(zone):
+    if not tls.is_own and name == api_secret_name(zone):
         # cert-manager would overwrite any Secret of that name, and the servers would mount it.
-        return zone.api_secret_ref is not None or has_zone_label(zone, secret)
+        return tls.secret_ref is not None or has_zone_label(zone, secret)
     is_named = credentials is not None and name == credentials.name
     return is_named or name == naming.ssh_secret_name(zone.name)

@@ -7,8 +7,8 @@ from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import AttentionStatus, OneZoneStatus
 from onezone_operator.reconcile.healing import GRANT_VOLUME_RIGHT
-from onezone_operator.reconcile.profile import CONDITION as KEY
-from onezone_operator.reconcile.profile import IN_CLUSTER
+from onezone_operator.reconcile.recovery_key import CONDITION as KEY
+from onezone_operator.reconcile.recovery_key import IN_CLUSTER
 
 CANNOT_HEAL = "VolumeRightMissing"
 

@@ -18,8 +18,8 @@ from onezone_operator.reconcile.diagnosis import describe_closed_copy, explain
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
-from onezone_operator.reconcile.profile import judge_recovery_key
 from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.recovery_key import judge_recovery_key
 from onezone_operator.reconcile.refusals import judge_admission
 from onezone_operator.reconcile.reporting.fitness import judge_fitness
 from onezone_operator.reconcile.reporting.standing import judge_standing

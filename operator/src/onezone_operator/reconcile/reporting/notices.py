@@ -4,8 +4,8 @@ Steps have their own Events (``Step.notice``).
 """
 
 from onezone_operator.models.status import Condition, OneZoneStatus
-from onezone_operator.reconcile.profile import CONDITION as KEY
-from onezone_operator.reconcile.profile import IN_CLUSTER, UNSAFE
+from onezone_operator.reconcile.recovery_key import CONDITION as KEY
+from onezone_operator.reconcile.recovery_key import IN_CLUSTER, UNSAFE
 from onezone_operator.reconcile.refusals import CONDITION as ADMITTED
 from onezone_operator.reconcile.reporting.attention import CANNOT_HEAL
 from onezone_operator.reconcile.reporting.fitness import CONDITION as FITNESS

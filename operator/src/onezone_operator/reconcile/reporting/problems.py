@@ -8,8 +8,8 @@ from onezone_operator.models.status import PROBLEMS_MAX, ProblemStatus
 from onezone_operator.reconcile.backup.backup_status import judge_backups
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
-from onezone_operator.reconcile.profile import list_profile_problems
 from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.recovery_key import list_backup_problems
 from onezone_operator.reconcile.reporting.fitness import without_figures
 
 _RANKS = {"critical": 0, "degraded": 1}
@@ -36,7 +36,7 @@ def list_problems(
     """Return the zone's current problems, the most severe first; [] for a new or hibernated zone.
 
     The list comes from a server. The operator adds a missing leader and failing backups, if the
-    server does not list them, and what the profile leaves to a person.
+    server does not list them, and what the default backups leave to a person.
     """
     if zone.spec.hibernated or not is_bootstrapped(zone, observed):
         return []
@@ -65,7 +65,7 @@ def list_problems(
                 remedy="The condition BackupReady has the cause.",
             )
         )
-    problems += list_profile_problems(zone, observed)
+    problems += list_backup_problems(zone, observed)
     return sorted(
         problems, key=lambda problem: (_RANKS.get(problem.severity, len(_RANKS)), _essence(problem))
     )

@@ -67,7 +67,6 @@ STALLING = frozenset(
         "ObjectsContested",
         "OlderStorageClass",
         "PodRefused",
-        "ProtectionRefused",
         "RecoveryKeyMissing",
         "SealingKeyMissing",
         "ServerAdminPasswordUnknown",

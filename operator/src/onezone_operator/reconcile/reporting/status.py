@@ -13,6 +13,7 @@ from onezone_operator.models.observed import Manifest, Member, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import (
     Condition,
+    CredentialsStatus,
     DiagnosisStatus,
     OneZoneStatus,
     PastStep,
@@ -26,16 +27,16 @@ from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import certificate_ends
 from onezone_operator.reconcile.objects.companions import build_companions_status
 from onezone_operator.reconcile.objects.console import build_console_status
-from onezone_operator.reconcile.profile import build_profile_status
-from onezone_operator.reconcile.protection import build_credentials_status
 from onezone_operator.reconcile.protocols import choose_stage
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, Health, diagnose
+from onezone_operator.reconcile.recovery_key import key_state
 from onezone_operator.reconcile.reporting.attention import choose_attention, describe_stall
 from onezone_operator.reconcile.reporting.conditions import judge
 from onezone_operator.reconcile.reporting.planned_change import is_planned_change
 from onezone_operator.reconcile.reporting.problems import build_problems_status, choose_verdict
 from onezone_operator.reconcile.servers.federation import build_federation_status, used_token
 from onezone_operator.reconcile.servers.level import build_level_status
+from onezone_operator.reconcile.servers.upgrade import hold_defaults
 from onezone_operator.reconcile.standby import build_standby_status
 from onezone_operator.reconcile.steps import Rest, Step, rounded_lag
 from onezone_operator.reconcile.verdict import Standing, Verdict, as_conditions
@@ -56,6 +57,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
 
     The result equals ``zone.status`` if nothing has changed.
     """
+    zone = hold_defaults(zone, observed)
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     servers = _servers(zone, observed, diagnosis, now)
     members = [server for server in servers if server.id is not None]
@@ -92,8 +94,11 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         if not isinstance(step, Rest)
         else zone.status.history,
         level=build_level_status(zone, observed, diagnosis),
-        profile=build_profile_status(zone, observed),
-        credentials=build_credentials_status(zone, diagnosis),
+        profile=zone.profile,
+        recovery_key=key_state(zone, observed),
+        credentials=CredentialsStatus(state=leader.credentials or "plain")
+        if leader is not None and leader.serving
+        else zone.status.credentials,
         federation=build_federation_status(zone, diagnosis),
         used_token=used_token(zone, observed, diagnosis),
         backup=build_backup_status(zone, observed, now),

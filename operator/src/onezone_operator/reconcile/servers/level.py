@@ -8,23 +8,30 @@ released without a restart.
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import LevelStatus
+from onezone_operator.reconcile.protocols import Stage
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import HoldLevel
 
 
-def plan_level(zone: OneZone, diagnosis: Diagnosis) -> HoldLevel | None:
-    """Return the step that sets or releases the hold as spec.updateStrategy.holdLevel asks.
+def plan_level(zone: OneZone, diagnosis: Diagnosis, stage: Stage) -> HoldLevel | None:
+    """Return the step that sets or releases the hold, for the move to HTTPS or as the spec asks.
 
-    Return None if the field is unset or already in effect, if no leader reports a level, or during
-    a membership change. This must be planned before a rollout.
+    Return None if neither asks for a change, if no leader reports a level, or during a membership
+    change. This must be planned before a rollout.
     """
-    wanted = zone.spec.update_strategy.hold_level
     leader = diagnosis.leader
-    if wanted is None or leader is None or leader.level is None:
+    if leader is None or leader.level is None or not leader.configuration_committed:
         return None
-    if leader.level.is_held == wanted or not leader.configuration_committed:
+    wanted = zone.spec.update_strategy.hold_level
+    if stage.needs_hold and not wanted:
+        step = HoldLevel(leader.name, True, "until its clients use HTTPS")
+    elif wanted is not None:
+        step = HoldLevel(leader.name, wanted)
+    elif stage.status.holds_level:
+        step = HoldLevel(leader.name, False, "since its clients use HTTPS")
+    else:
         return None
-    return HoldLevel(leader.name, wanted)
+    return None if leader.level.is_held == step.is_held else step
 
 
 def build_level_status(

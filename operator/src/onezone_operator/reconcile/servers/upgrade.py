@@ -8,16 +8,12 @@ image if none answers. An image that is held back is not written to the Stateful
 a lost pod is not recreated with it.
 """
 
-import re
-from dataclasses import dataclass
-
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.version import Version
 from onezone_operator.reconcile.steps import Wait
 from onezone_operator.resources.rewrites import applied_image
-
-_VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
 
 ZONE_LEVELS = frozendict({(0, 7): 8, (0, 8): 9})
 """The highest zone level of the previous release and of this one, which the operator supports."""
@@ -28,35 +24,6 @@ FLOOR = ZONE_LEVELS[_PREVIOUS]
 """This release converts a zone of a lower level before it serves, with no way back."""
 
 _RELEASE_LEVEL = "set spec.updateStrategy.holdLevel to false"
-
-
-@dataclass(frozen=True, order=True, slots=True)
-class Version:
-    """A version of oned."""
-
-    major: int
-    minor: int
-    patch: int
-
-    def __str__(self) -> str:
-        return f"{self.major}.{self.minor}.{self.patch}"
-
-    @property
-    def release(self) -> tuple[int, int]:
-        """The major and the minor number."""
-        return self.major, self.minor
-
-    @classmethod
-    def parse(cls, text: str) -> Version | None:
-        """Parse a version, or return None."""
-        match = _VERSION.match(text)
-        return None if match is None else cls(*(int(part) for part in match.groups()))
-
-    @classmethod
-    def of_image(cls, image: str) -> Version | None:
-        """The version in an image's tag; a digest that follows it does not matter."""
-        path = image.partition("@")[0].rpartition("/")[2]
-        return cls.parse(path.partition(":")[2])
 
 
 def plan_held_image(zone: OneZone, observed: ObservedZone) -> Wait | None:
@@ -76,7 +43,7 @@ def plan_held_image(zone: OneZone, observed: ObservedZone) -> Wait | None:
             return _judge_downgrade(zone, observed, running[-1], wanted)
         if wanted.release == running[0].release:
             return None
-    if _is_stopped(observed):
+    if is_stopped(observed):
         if zone.spec.update_strategy.hold_level and _is_below_floor(zone, observed):
             return _blocked(
                 f"it converts the zone to level {FLOOR}, with no way back. To agree,"
@@ -92,6 +59,36 @@ def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
         return zone
     image = _current_image(zone, observed)
     return zone.model_copy(update={"spec": zone.spec.model_copy(update={"image": image})})
+
+
+def is_left_behind(zone: OneZone, observed: ObservedZone) -> bool:
+    """Return True if existing servers stay with release 0.7 or an earlier one, pinned or held back.
+
+    An upgrade of the operator does not restart them, so they get no new default yet.
+    """
+    if not (current := _current_image(zone, observed)):
+        return False
+    image = hold_image(zone, observed).spec.image or ""
+    if (version := Version.of_image(image)) is None and image == current:
+        version = next(iter(_reported(observed)), None)
+    return version is not None and version.release <= _PREVIOUS
+
+
+def hold_defaults(zone: OneZone, observed: ObservedZone) -> OneZone:
+    """Return the zone without the default key and schedule, if it is left behind and has no key."""
+    has_key = observed.sealing.default_key or zone.status.key_state
+    if has_key or not zone.has_default_key or not is_left_behind(zone, observed):
+        return zone
+    stated = zone.stated or zone.spec
+    schedule = {"schedule": stated.backup.schedule if stated.backup else None}
+    backup = zone.spec.backup and zone.spec.backup.model_copy(update=schedule)
+    spec = zone.spec.model_copy(update={"sealing": stated.sealing, "backup": backup})
+    return zone.model_copy(update={"spec": spec})
+
+
+def changes_image(zone: OneZone, observed: ObservedZone) -> bool:
+    """Return True if the servers' template is about to get another image."""
+    return hold_image(zone, observed).spec.image != _current_image(zone, observed)
 
 
 def find_outdated(observed: ObservedZone) -> str:
@@ -128,7 +125,7 @@ def _judge_rollout(
             )
     if not observed.reports:
         return None  # Their image may not run at all.
-    level = _level(zone, observed)
+    level = zone_level(zone, observed)
     if needs_floor and level is not None and level < FLOOR:
         if _held_level(observed) and zone.spec.update_strategy.hold_level is not False:
             return _blocked(f"it needs level {FLOOR}, but level {level} is held: {_RELEASE_LEVEL}")
@@ -148,7 +145,7 @@ def _judge_downgrade(
     zone: OneZone, observed: ObservedZone, newest: Version, wanted: Version
 ) -> Wait | None:
     """Return a refusal, unless ``wanted`` is known to open what ``newest`` has stored."""
-    level = _level(zone, observed) or 0
+    level = zone_level(zone, observed) or 0
     if newest.release not in ZONE_LEVELS or wanted.release not in ZONE_LEVELS:
         cause = f"{wanted} may not read the log and database of {newest}"
     elif level > (known := ZONE_LEVELS[wanted.release]):
@@ -187,12 +184,12 @@ def _running(zone: OneZone, observed: ObservedZone) -> list[Version]:
     return _reported(observed) or ([tagged] if tagged else [])
 
 
-def _is_stopped(observed: ObservedZone) -> bool:
+def is_stopped(observed: ObservedZone) -> bool:
     """Return True if the zone has no pod, and its StatefulSet creates none."""
     return not observed.pods and not (observed.statefulset and observed.statefulset.replicas)
 
 
-def _level(zone: OneZone, observed: ObservedZone) -> int | None:
+def zone_level(zone: OneZone, observed: ObservedZone) -> int | None:
     """Return the zone's level as the servers report it, or else as the status remembers it."""
     reported = (report.level.zone for report in observed.reports.values() if report.level)
     return max(reported, default=zone.status.level.current if zone.status.level else None)
@@ -208,4 +205,4 @@ def _is_below_floor(zone: OneZone, observed: ObservedZone) -> bool:
     """Return True if the zone's level, or its servers' version, is below the floor."""
     if any(version.release < _PREVIOUS for version in _running(zone, observed)):
         return True
-    return (_level(zone, observed) or FLOOR) < FLOOR
+    return (zone_level(zone, observed) or FLOOR) < FLOOR

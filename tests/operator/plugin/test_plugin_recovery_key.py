@@ -1,4 +1,4 @@
-"""``kubectl onezone`` with a zone that has spec.profile."""
+"""``kubectl onezone`` and the key that the operator creates."""
 
 import json
 
@@ -7,7 +7,7 @@ import yaml
 
 from onezone_operator.kube.authority import fingerprints
 from onezone_operator.kube.sealing_keys import create_recovery_key, derive_sealing_key
-from tests.operator.support.profiles import CLAIM, SECRET, defaulted, production_zone
+from tests.operator.support.profiles import CLAIM, SECRET, plain_zone
 from tests.operator.support.sealing import SealedWorld
 from tests.operator.support.settling import settle
 
@@ -17,7 +17,7 @@ _BUILT: list[SealedWorld] = []
 @pytest.fixture
 async def world(server) -> SealedWorld:
     if not _BUILT:
-        _BUILT.append(await production_zone())
+        _BUILT.append(await plain_zone())
     server.world, server.writable = _BUILT[0].fork(), {"Secret"}
     return server.world
 
@@ -52,8 +52,11 @@ async def test_the_key_stays_unless_the_file_has_it(server, world, run, tmp_path
     assert name in result.output
 
 
-async def test_a_zone_without_the_profile_has_no_key_to_take(run):
-    assert "has no spec.profile" in (await run("take-key", "zone", "zone.key")).output
+async def test_a_key_of_spec_sealing_is_neither_taken_nor_replaced(world, run):
+    world.declare(sealing={"secretRef": {"name": "onezone-mine"}})
+    del world.objects["Secret", SECRET]
+    assert "spec.sealing names" in (await run("take-key", "zone", "zone.key")).output
+    assert "Remove that field" in (await run("seal", "zone", "--new-key", "new")).output
 
 
 async def test_seal_replaces_or_returns_the_key_without_changing_the_spec(world, run, tmp_path):
@@ -83,7 +86,7 @@ async def test_status_shows_the_fingerprint_and_what_is_left_to_do(server, world
 
 
 async def test_a_copy_keeps_the_profile_and_finds_its_volume(world, run):
-    world.objects["OneZone", "zone"]["spec"] = defaulted({})
+    world.objects["OneZone", "zone"]["status"]["profile"] = {"name": "Production"}
     words = ("--location", "file:///backups/zone/a.sealed.bck", "--as", "copy")
     spec = yaml.safe_load((await run("restore", "zone", *words)).output)["spec"]
     assert spec["profile"] == "Production"

@@ -1,7 +1,7 @@
-"""Plans the recovery key of spec.profile, and reports what the profile leaves to a person.
+"""Plans a zone's recovery key, and reports what its default backups leave to a person.
 
 The key is created once. If its Secret is lost, the zone stalls: backups under a new key would not
-open with the one that the user keeps. ``models.profile`` has the profile's values.
+open with the one that the user keeps.
 """
 
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.models.profile_status import KeyState, ProfileStatus
+from onezone_operator.models.profile import KeyState
 from onezone_operator.models.status import ProblemStatus
 from onezone_operator.reconcile.sealing_steps import CreateRecoveryKey
 from onezone_operator.reconcile.verdict import Verdict
@@ -22,21 +22,14 @@ UNSAFE = frozenset(_REASONS.values())
 
 
 def plan_recovery_key(zone: OneZone, observed: ObservedZone) -> CreateRecoveryKey | None:
-    """Plan to create the profile's key if the zone needs it and never had it, or return None."""
-    is_needed = zone.has_profile_key and _key_state(zone, observed) is None
+    """Plan to create the operator's key if the zone needs it and never had it, or return None."""
+    is_needed = zone.has_default_key and key_state(zone, observed) is None
     return CreateRecoveryKey() if is_needed else None
 
 
-def build_profile_status(zone: OneZone, observed: ObservedZone) -> ProfileStatus | None:
-    """Build ``status.profile``, or return None if the zone has no profile."""
-    if zone.profile is None:
-        return None
-    return zone.profile.model_copy(update={"recovery_key": _key_state(zone, observed)})
-
-
 def judge_recovery_key(zone: OneZone, observed: ObservedZone) -> dict[str, Verdict]:
-    """Return the condition RecoveryKeyTaken by its type, or {} if the profile has no key."""
-    if (state := _key_state(zone, observed)) is None:
+    """Return the condition RecoveryKeyTaken by its type, or {} without the operator's key."""
+    if (state := key_state(zone, observed)) is None:
         return {}
     if (problem := _key_problem(zone, state)) is None:
         secret = naming.sealing_secret_name(zone.name)
@@ -44,11 +37,12 @@ def judge_recovery_key(zone: OneZone, observed: ObservedZone) -> dict[str, Verdi
     return {CONDITION: Verdict("False", _REASONS[state], f"{problem.text}. {problem.remedy}")}
 
 
-def list_profile_problems(zone: OneZone, observed: ObservedZone) -> Iterator[ProblemStatus]:
+def list_backup_problems(zone: OneZone, observed: ObservedZone) -> Iterator[ProblemStatus]:
     """Yield what a person still has to do: take the key away, and store backups elsewhere."""
-    if problem := _key_problem(zone, _key_state(zone, observed)):
+    if problem := _key_problem(zone, key_state(zone, observed)):
         yield problem
-    if zone.has_profile_volume:
+    schedule = zone.spec.backup
+    if zone.has_default_volume and schedule and schedule.schedule and not schedule.suspend:
         claim = naming.backup_claim_name(zone.name)
         yield ProblemStatus(
             name="backups_local",
@@ -59,15 +53,12 @@ def list_profile_problems(zone: OneZone, observed: ObservedZone) -> Iterator[Pro
         )
 
 
-def _key_state(zone: OneZone, observed: ObservedZone) -> KeyState | None:
-    """Return the state of the profile's key, or None if there never was one or it is not needed."""
-    if zone.profile is None:
-        return None
-    state = observed.sealing.profile_key
-    if not zone.has_profile_key:  # It may still open the backups from before spec.sealing.
+def key_state(zone: OneZone, observed: ObservedZone) -> KeyState | None:
+    """Return the state of the operator's key; None if there never was one or it is not needed."""
+    state = observed.sealing.default_key
+    if not zone.has_default_key:  # It may still open the backups from before spec.sealing.
         return None if state == "Missing" else state
-    had_key = zone.status.profile is not None and zone.status.profile.recovery_key is not None
-    return state or ("Missing" if had_key else None)
+    return state or ("Missing" if zone.status.key_state else None)
 
 
 def _key_problem(zone: OneZone, state: KeyState | None) -> ProblemStatus | None:
