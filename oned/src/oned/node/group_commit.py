@@ -269,7 +269,7 @@ class GroupCommit:
     async def purge(self) -> None:
         """Delete old log records, if there are any, in small batches between writes.
 
-        It also erases credentials that were stored before their protection.
+        It also erases secrets that were stored before their protection, or under a former key.
         Does nothing if a purge is already running.
         """
         if self._purging:
@@ -285,7 +285,7 @@ class GroupCommit:
             self._purging = False
 
     async def _erase_remnants(self) -> None:
-        """Once the zone's credentials are protected, erase their former values from this server.
+        """Once the zone's secrets are converted, erase their former values from this server.
 
         Log records that the archive still needs delay this until a later purge.
         """

@@ -1,12 +1,19 @@
 """Deletes the oldest applied records of a store's log, in bounded steps.
 
-Once a zone has protected its credentials, this also erases their *remnants*: the former values in
-old records, in unused parts of the database file, and in its write-ahead log.
+Once a zone has protected its credentials or replaced its ``one_key``, this also erases *remnants*:
+the former values in old records, in unused parts of the database file, and in its write-ahead log.
+
+Each of these conversions gives the tables a new *edition*, a number. The file's ``user_version`` is
+the edition whose remnants it has lost. So a server that crashed or was down finds out by itself
+that an erasure is due.
 """
 
+import hashlib
 import shutil
 
 from oned.model.accounts import protection
+from oned.model.common import sealing
+from oned.model.tables import levels
 from oned.raft.types import Index
 from oned.storage.engine import WAL_BYTES, DriverError, translated
 from oned.storage.writing import PAGE, Writing
@@ -24,21 +31,34 @@ VACUUM_BYTES = 32 << 20
 class Purging(Writing):
     """The part of a store that keeps its log short."""
 
-    _remnants_end: Index | None = None
-    _has_vacuumed = False
+    _due: tuple[int, Index] | None = None
+    """The edition whose remnants are to be erased, and the last record that may have some."""
+    _vacuumed: int | None = None
 
     def remnants_end(self) -> Index | None:
         """Return the index up to which to purge before ``erase_remnants``; None if that is not due.
 
-        The first call after the conversion only notes the index, so that followers have time to
-        fetch those records.
+        The first call after a conversion only notes the index, so that followers have time to fetch
+        those records.
         """
-        if not self.credentials.is_protected or self._read("PRAGMA user_version")[0][0]:
-            return None
-        noted = self._remnants_end
-        if noted is None and protection.state(self) is protection.State.PROTECTED:
-            self._remnants_end = Index(self.state.applied - 1)  # The log keeps one record.
-        return noted
+        # Entries are applied meanwhile, so the order of these three reads matters.
+        edition = self._edition()
+        if edition == self._read("PRAGMA user_version")[0][0] or protection.is_converting(self):
+            self._due = None
+        elif self._due and self._due[0] == edition:
+            return self._due[1]
+        else:
+            self._due = edition, Index(self.state.applied - 1)  # The log keeps one record.
+        return None
+
+    def _edition(self) -> int:
+        """Return 0 for an unprotected zone, 1 for a protected one, and more after a rotation."""
+        is_protected = protection.is_on(self)
+        former = sealing.KeyRows.read(self).former
+        if former is None or levels.of(self) < levels.Level.SAFE_DEFAULTS:
+            return int(is_protected)
+        digest = hashlib.sha256(f"{is_protected}{former}".encode()).digest()
+        return 2 + int.from_bytes(digest) % 2**30
 
     def erase_remnants(self) -> bool:
         """Rebuild a small database file, zero the write-ahead log, and record that in the file.
@@ -48,6 +68,7 @@ class Purging(Writing):
         rows that it has moved.
         """
         execute = self._writer.execute
+        edition = self._due[0] if self._due else 0
         try:
             # Running out of space would fail the database, on all servers at about the same time.
             if shutil.disk_usage(self._engine.path.parent).free < VACUUM_BYTES + WAL_BYTES:
@@ -57,8 +78,8 @@ class Purging(Writing):
                     "SELECT (page_count - freelist_count) * page_size"
                     " FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
                 ).fetchone()
-                if size <= VACUUM_BYTES and not self._has_vacuumed:
-                    self._has_vacuumed = True  # Once, even if it or the next step fails.
+                if size <= VACUUM_BYTES and self._vacuumed != edition:
+                    self._vacuumed = edition  # Once, even if it or the next step fails.
                     execute("PRAGMA temp_store=MEMORY")
                     execute("VACUUM")
                     execute("PRAGMA temp_store=DEFAULT")
@@ -67,7 +88,7 @@ class Purging(Writing):
         except (DriverError, OSError) as error:
             raise translated(error, "erase former credentials") from error
         with self._transaction():
-            execute("PRAGMA user_version=1")
+            execute(f"PRAGMA user_version={edition}")
         return True
 
     def retained(self, retention: int) -> int:

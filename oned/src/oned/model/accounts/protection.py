@@ -36,5 +36,9 @@ def state(reader: Reader) -> State:
     """Return whether protection is off, is still converting stored rows, or is complete."""
     if not is_on(reader):
         return State.PLAIN
-    is_converting = reader.rows(*_MIGRATIONS(f"{CREDENTIAL_MIGRATIONS}%"))
-    return State.CONVERTING if is_converting else State.PROTECTED
+    return State.CONVERTING if is_converting(reader) else State.PROTECTED
+
+
+def is_converting(reader: Reader) -> bool:
+    """Return True while stored secrets are being protected, or encrypted with a new key."""
+    return bool(reader.rows(*_MIGRATIONS(f"{CREDENTIAL_MIGRATIONS}%")))
