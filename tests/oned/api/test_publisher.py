@@ -6,9 +6,11 @@ from base64 import b64decode
 from contextlib import suppress
 from dataclasses import replace
 
+import pyone
 import pytest
 import zmq
 import zmq.asyncio
+from lxml import etree
 from structlog.testing import capture_logs
 
 from lab.processes import free_ports
@@ -16,7 +18,10 @@ from oned.api.channels import publisher, zmtp
 from oned.api.channels.event_budget import Budget
 from oned.config.publisher import Options
 from oned.config.settings import EventSettings
+from oned.model.calls.registry import WITHHELD
+from oned.model.tables.row_changes import RowChange
 from oned.transactions.feed import Feed
+from oned.transactions.vault import Vault
 
 
 async def test_a_taken_port_is_bound_later_and_follows_subscriptions(server, one, monkeypatch):
@@ -77,6 +82,7 @@ async def port(server, one):
     services.config = replace(services.config, events=EventSettings(options=options))
     events = publisher.Publisher(server.changes, Feed(lambda _: None))
     events.start()
+    port.publisher = events
     while True:
         with suppress(ConnectionRefusedError):
             _, writer = await asyncio.open_connection("127.0.0.1", port.number)
@@ -213,3 +219,86 @@ async def test_a_slow_subscriber_loses_what_exceeds_the_high_water_mark():
     assert b"\0\x03one\0\x03two\x04\x07\x04PING" in await reader.readuntil(b"PING")
     writer.close()
     await serving
+
+
+SECRET = "hunter22"
+VM = f"""NAME=web CPU=1 MEMORY=64 SERVICE_ID=7 ROLE_NAME=db LABELS=prod DESCRIPTION={SECRET}
+    ANY={SECRET} PIN=246801357 LOGO=[A={SECRET}] USER_INPUTS=[ANY="O|text|x||{SECRET}"]
+    CONTEXT=[PASSWORD={SECRET}, NAME={SECRET}, DB="$ANY"] GRAPHICS=[TYPE=vnc, PASSWD={SECRET}]
+    NIC=[NETWORK_ID=0, ANY={SECRET}]"""
+
+
+@pytest.fixture
+async def messages(port, one):
+    """Return a function that returns the parsed messages which a subscriber has got so far."""
+
+    async def receive():
+        await port.publish()
+        received = []
+        async with asyncio.timeout(30):
+            while (frames := await subscriber.recv_multipart())[0] != TOPIC:
+                received.append(etree.fromstring(b64decode(frames[1])))
+        return received
+
+    with zmq.asyncio.Context() as context, context.socket(zmq.SUB) as subscriber:
+        subscriber.subscribe("")
+        subscriber.connect(f"tcp://127.0.0.1:{port.number}")
+        await port.until_subscribed()
+        yield receive
+
+
+async def test_no_event_has_a_secret_under_any_name(
+    server, port, one, database, messages, *, tmp_path
+):
+    (tmp_path / "key").write_text("k" * 32)
+    server.changes.services.vault = Vault([tmp_path / "key"])
+    any_name = f"NAME=a ANY={SECRET}"
+    await one("vn.allocate", f"{any_name} VN_MAD=bridge AR=[TYPE=ETHER, SIZE=4, B={SECRET}]", -1)
+    await one("vm.allocate", VM, True)
+    await one("vm.update", 0, f'READY = "YES" TOKEN={SECRET}', 1)
+    await one("vm.updateconf", 0, f"CONTEXT=[OTHER={SECRET}]", 1)
+    await one("template.instantiate", await one("template.allocate", VM), "b", True, any_name)
+    uid = await one("user.allocate", "alice", SECRET, "core", [])
+    await one("user.update", uid, any_name, 1)
+    token = await one("user.login", "alice", "", 600, -1)
+    await one("user.delete", uid)
+    await one("host.update", await one("host.allocate", "node", "dummy", "dummy", -1), any_name, 1)
+    store = await one("datastore.allocate", f"{any_name} DS_MAD=dummy TM_MAD=dummy", -1)
+    await one("datastore.delete", store)
+    await one("market.allocate", f'{any_name} MARKET_MAD=one ENDPOINT="https://a/?k={SECRET}"')
+    await one("document.allocate", f'NAME=a BODY="{SECRET}"', 100)
+    await one("hook.allocate", f"NAME=h TYPE=api CALL=one.vm.rename COMMAND=/x ARGUMENTS={SECRET}")
+    with pytest.raises(pyone.OneException, match=SECRET):
+        await one("vm.allocate", f"CPU=1 MEMORY={SECRET}", True)
+    for table in ("vm_pool", "host_pool", "network_pool"):
+        ((body,),) = database.rows(f"SELECT body FROM {table} WHERE oid = 0")
+        assert SECRET in body
+        port.publisher._applied([RowChange(table, 0, None, {"body": body})])
+
+    received = await messages()
+    text = b"".join(map(etree.tostring, received)).decode()
+    assert [secret for secret in (SECRET, token, "246801357") if secret in text] == []
+    update = next(it for it in received if it.findtext("CALL") == "one.vm.update")
+    assert update.xpath("//*[TYPE='IN']/VALUE/text()") == ["****", "0", "READY=YES", "1"]
+    vm, host, network = (it[-1] for it in received if it.findtext("HOOK_TYPE") == "STATE")
+    assert (host.findtext("NAME"), network.findtext("AR_POOL/AR/SIZE")) == ("node", "4")
+    expected = {
+        "NAME": "web",
+        "STATE": "2",
+        "PERMISSIONS/OWNER_U": "1",
+        "TEMPLATE/MEMORY": "64",
+        "TEMPLATE/NIC/NETWORK": "a",
+        "USER_TEMPLATE/ROLE_NAME": "db",
+        "TEMPLATE/CONTEXT/PASSWORD": WITHHELD,
+        "TEMPLATE/GRAPHICS/PASSWD": WITHHELD,
+    }
+    assert {path: vm.findtext(path) for path in expected} == expected
+
+
+async def test_a_template_from_an_event_cannot_overwrite_the_real_one(one, messages):
+    """FireEdge saves the whole template that it has last seen, to change one attribute."""
+    await one("vm.allocate", f"CPU=1 MEMORY=64 ANY={SECRET}", True)
+    (message,) = await messages()
+    with pytest.raises(pyone.OneException, match="reload the page"):
+        await one("vm.update", 0, etree.tostring(message.find(".//USER_TEMPLATE")).decode(), 0)
+    assert (await one("vm.info", 0)).USER_TEMPLATE["ANY"] == SECRET

@@ -13,10 +13,12 @@ from lxml import etree
 
 from lab.processes import free_ports
 from lab.zonelab.zone import Zone
+from oned.model.calls.registry import WITHHELD
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 
 VM = "CPU=1\nMEMORY=64\nSERVICE_ID=7\n"
+SECRETS = "CONTEXT=[PASSWORD=hunter2, ANY=hunter2] GRAPHICS=[TYPE=vnc, PASSWD=hunter2] B=hunter2"
 
 
 @pytest.fixture
@@ -115,9 +117,11 @@ async def test_every_server_publishes_events(zone):
             socket.subscribe("EVENT ")
             socket.connect(f"tcp://127.0.0.1:{ports[name]}")
         await until(are_subscribed)
-        await call(zone, leader, "vm.allocate", VM + "CONTEXT=[PASSWORD=hunter2]", True)
+        await call(zone, leader, "vm.allocate", f"{VM}ROLE_NAME=db {SECRETS}", True)
         for message in await receive(b"EVENT VM 0/HOLD/LCM_INIT "):
-            assert message.findtext("VM/TEMPLATE/CONTEXT/PASSWORD") not in (None, "hunter2")
+            assert message.findtext("VM/TEMPLATE/CONTEXT/PASSWORD") == WITHHELD
+            assert message.findtext("VM/USER_TEMPLATE/ROLE_NAME") == "db"
+            assert b"hunter2" not in etree.tostring(message)
         await call(zone, leader, "vm.update", 0, "READY=YES", 1)
         for message in await receive(b"EVENT API one.vm.update 1"):
             assert message.xpath("//*[TYPE='IN']/VALUE/text()") == ["****", "0", "READY=YES", "1"]

@@ -15,6 +15,6 @@ class Events(Model):
     """OpenNebula's ZeroMQ events, for FireEdge and OneFlow."""
 
     enabled: bool = False
-    """Publish them on port 2101, inside the cluster only. The port has no login and shows every
-    user's VMs: restrict it with networkPolicy.eventsFrom. spec.fireEdge and spec.oneFlow open the
-    port too."""
+    """Publish them on port 2101, inside the cluster only. They carry no secrets, but any pod can
+    see all VMs' names, states and addresses, unless networkPolicy.eventsFrom restricts the port.
+    spec.fireEdge and spec.oneFlow open the port too."""

@@ -74,7 +74,7 @@ class Publisher:
 
     def called(self, event: CallEvent) -> None:
         """Queue the event of an API call for publishing, or drop it if the queue is full."""
-        self._enqueue(event, len(event.info))
+        self._enqueue(event, len(event.info) + len(event.extra))
 
     def _applied(self, changes: Sequence[RowChange]) -> None:
         """Queue an event for each state change in rows that this server has just applied.

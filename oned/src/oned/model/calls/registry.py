@@ -43,6 +43,9 @@ LENGTH_MAX = 8192
 WHOLE_REQUEST = 2 * 2**20
 """The limit of a parameter that may fill its request."""
 
+WITHHELD = "(withheld from events)"
+"""Replaces a value on the event port. A template with this text would overwrite the real value."""
+
 
 @dataclass(frozen=True, slots=True)
 class Parameter:
@@ -198,7 +201,7 @@ def _typed(parameter: Parameter, position: int, value: Value) -> Any:
 
     Raises:
         Fault: the type is wrong.
-        Failure: the string is too long.
+        Failure: the string is too long, or is a template from an event.
     """
     match parameter.type:
         case Type.STRING:
@@ -222,6 +225,13 @@ def _typed(parameter: Parameter, position: int, value: Value) -> Any:
             f"Parameter {position}, {parameter.name}, has {parameter.most} characters at most",
             attribute=parameter.name,
             reason=f"Use at most {parameter.most} characters",
+        )
+    if parameter.is_template and WITHHELD in str(value):
+        raise wrong_parameter(
+            f"Nothing was changed: the template has {WITHHELD} in place of a value, so it was"
+            " taken from an event. Read the object again (in Sunstone, reload the page)",
+            attribute=parameter.name,
+            reason=f"Replace {WITHHELD} by the real value",
         )
     return value
 

@@ -8,7 +8,7 @@ parsed in ``oned.template`` and ``oned.api.xmlrpc``.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from lxml import etree
@@ -101,6 +101,25 @@ def leaves(body: str) -> dict[str, list[str]]:
     root = etree.fromstring(body, _PARSER)
     visit(root, f"/{root.tag!s}")
     return by_path
+
+
+def masked(body: str, is_shown: Callable[[str, str], bool], mask: str) -> str:
+    """Return a body with ``mask`` in place of each text that is not to be shown.
+
+    ``is_shown`` gets the root's tag, and the path below it, such as ``TEMPLATE/CPU``.
+    """
+    root = etree.fromstring(body, _PARSER)
+
+    def render(element: etree._Element, path: str) -> str:
+        """Return the XML of the element at ``path``, which has a leading slash."""
+        tag = str(element.tag)
+        if len(element):
+            inner = "".join([render(child, f"{path}/{child.tag!s}") for child in element])
+            return f"<{tag}>{inner}</{tag}>"
+        text = element.text or ""
+        return leaf(tag, text and (text if is_shown(str(root.tag), path[1:]) else mask))
+
+    return render(root, "")
 
 
 def ids(name: str, numbers: Iterable[int]) -> str:

@@ -1,6 +1,7 @@
 """Renders the XML of the objects in hook events.
 
-Subscribers to events do not log in, so secrets are encrypted or removed.
+Hooks store their input in a log, so known secrets are encrypted or removed. Subscribers get much
+less: see ``public``.
 """
 
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,8 @@
 """Builds the event that tells hooks and subscribers about an API call, in OpenNebula's format.
 
-The secrets that the call carried are masked or encrypted. ``view`` is a read-only call for
-rendering objects, and ``entry`` has the statements of the call's change.
+For hooks, known secrets are masked or encrypted. Subscribers get only what ``public`` lists.
+``view`` is a read-only call for rendering objects, and ``entry`` has the statements of the call's
+change.
 """
 
 import re
@@ -20,7 +21,7 @@ from oned.model.pools import encryption, xml
 from oned.model.pools.objects import MODELS
 from oned.model.pools.paths import BodyPath
 from oned.model.tables.entry import Statement
-from oned.resources.hooks import bodies
+from oned.resources.hooks import bodies, public
 from oned.resources.vms.model import Vm
 
 HIDDEN = "****"
@@ -33,23 +34,37 @@ _ROOTS = {
 }
 _URL = re.compile(r"://(?:[^/\s\"<]*@)?([^?#;\s\"<]*)(?:[?#;][^\s\"<\]]*)?")
 _READY = BodyPath(Vm.KIND, "USER_TEMPLATE/READY")
+_IS_READY = "READY=YES"
+_SETS_READY = re.compile(r'READY[ "]*=[ "]*YES')
+"""What OneFlow looks for in the template of ``one.vm.update``."""
 
 
 class CallEvent(NamedTuple):
-    """A finished call. ``info`` is its CALL_INFO element."""
+    """A finished call.
+
+    Attributes:
+        info: its CALL_INFO element, for hooks.
+        inputs: its arguments, as subscribers may see them.
+        outputs: its results, likewise.
+        extra: the XML of the object that it has allocated or deleted, as hooks see it.
+    """
 
     name: str
     succeeded: bool
     info: str
+    inputs: Sequence[object] = ()
+    outputs: Sequence[object] = ()
+    extra: str = ""
 
     def topics(self) -> list[str]:
         """Return the topics under which the event is published."""
         return [topic(self.name, succeeded=self.succeeded)]
 
     def message(self, _view: Call) -> str:
-        """Return the event as a HOOK_MESSAGE in XML."""
+        """Return the HOOK_MESSAGE for subscribers."""
         head = f"<HOOK_TYPE>API</HOOK_TYPE><CALL>{self.name}</CALL>"
-        return f"<HOOK_MESSAGE>{head}{self.info}</HOOK_MESSAGE>"
+        info = _info(self.inputs, self.outputs, public.shown(self.extra), succeeded=self.succeeded)
+        return f"<HOOK_MESSAGE>{head}{info}</HOOK_MESSAGE>"
 
 
 class Request(NamedTuple):
@@ -65,18 +80,28 @@ class Request(NamedTuple):
         An answer that is not an integer is masked, because it may be secret.
         """
         outputs = ("true", answer if isinstance(answer, int) else HIDDEN, 0)
-        name = self.method.name
         extra = self._extra(view, answer, entry)
-        return _event(name, self._inputs(view), outputs, extra, succeeded=True)
+        info = _info(self._inputs(view), outputs, extra, succeeded=True)
+        return CallEvent(self.method.name, True, info, self._public_inputs(), outputs, extra)
 
     def failed(self, view: Call, error: Failure | TemplateError) -> CallEvent:
         """Build the event of a failed call. The error text is masked if it could quote a secret."""
         failure = error if isinstance(error, Failure) else internal_error(str(error))
         name = self.method.name
         inputs = self._inputs(view)
-        text = f"[{name}] {failure.text if inputs == list(self.sent) else HIDDEN}"
-        outputs = ("false", text, int(failure.code), failure.object_id)
-        return _event(name, inputs, outputs, "", succeeded=False)
+        text = failure.text if inputs == list(self.sent) else HIDDEN
+        numbers = (int(failure.code), failure.object_id)
+        info = _info(inputs, ("false", f"[{name}] {text}", *numbers), "", succeeded=False)
+        outputs = ("false", f"[{name}] {HIDDEN}", *numbers)
+        return CallEvent(name, False, info, self._public_inputs(), outputs)
+
+    def _public_inputs(self) -> list[Any]:
+        """Return the call's arguments for subscribers. Of a template, only READY=YES is kept."""
+        arguments = zip(self.method.parameters, self.sent, strict=False)
+        shown = [sent if public.shows(parameter, sent) else HIDDEN for parameter, sent in arguments]
+        if self.method.name == "one.vm.update" and _SETS_READY.search(self.sent[1]):
+            shown[1] = _IS_READY
+        return shown
 
     def _inputs(self, view: Call) -> list[Any]:
         """Return the call's arguments, with secrets masked, encrypted or cut from image URLs."""
@@ -120,11 +145,11 @@ def ready_report(oid: int, before: str, after: str) -> CallEvent | None:
     """
     if not before or "YES" not in _READY.texts(after) or "YES" in _READY.texts(before):
         return None
-    return _event("one.vm.update", (oid, "READY=YES", 1), ("true", oid, 0), "", succeeded=True)
+    return CallEvent("one.vm.update", True, "", (oid, _IS_READY, 1), ("true", oid, 0))
 
 
 def _shown(view: Call, parameter: Parameter, sent: Any, parsed: Any) -> Any:
-    """Return one argument as an event may show it.
+    """Return one argument as a hook may see it.
 
     A secret parameter is masked. A template has its secret attributes encrypted, or is masked
     entirely if that is impossible or it has a second factor's secret.
@@ -149,20 +174,18 @@ def _shown(view: Call, parameter: Parameter, sent: Any, parsed: Any) -> Any:
         return HIDDEN
 
 
-def _event(
-    name: str, inputs: Sequence[object], outputs: Sequence[object], extra: str, *, succeeded: bool
-) -> CallEvent:
-    """Build a call's event from its parameters. ``extra`` is the XML of an object, or empty."""
+def _info(
+    inputs: Sequence[object], outputs: Sequence[object], extra: str, *, succeeded: bool
+) -> str:
+    """Render a call's CALL_INFO element. ``extra`` is the XML of an object, or empty."""
     parameters = "".join(
         xml.record("PARAMETER", {"position": position, "type": direction, "value": _text(value)})
         for direction, values in (("IN", (HIDDEN, *inputs)), ("OUT", outputs))
         for position, value in enumerate(values, 1)
     )
-    return CallEvent(
-        name,
-        succeeded,
+    return (
         f"<CALL_INFO><RESULT>{int(succeeded)}</RESULT><PARAMETERS>{parameters}</PARAMETERS>"
-        f"<EXTRA>{extra}</EXTRA></CALL_INFO>",
+        f"<EXTRA>{extra}</EXTRA></CALL_INFO>"
     )
 
 

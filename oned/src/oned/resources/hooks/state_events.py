@@ -18,7 +18,7 @@ from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.tables import series
 from oned.model.tables.entry import Statement
 from oned.model.tables.orders import Target
-from oned.resources.hooks import bodies
+from oned.resources.hooks import bodies, public
 from oned.resources.hosts import model as hosts
 from oned.resources.images import model as images
 from oned.resources.networks.model import Network
@@ -131,7 +131,7 @@ class StateEvent:
         ]
 
     def message(self, view: Call) -> str:
-        """Return the event as a HOOK_MESSAGE in XML. Its change must be in the database already."""
+        """Return the HOOK_MESSAGE for subscribers. The change must be in the database already."""
         state, lcm_state = self.source.states[self.state]
         fields = {
             "HOOK_TYPE": "STATE",
@@ -144,7 +144,7 @@ class StateEvent:
         head = "".join(f"<{name}>{value}</{name}>" for name, value in fields.items() if value)
         if (target := self.target) or self.source is VM:
             head += f"<REMOTE_HOST>{xml.escape(target.host) if target else ''}</REMOTE_HOST>"
-        return f"<HOOK_MESSAGE>{head}{self.render(view)}</HOOK_MESSAGE>"
+        return f"<HOOK_MESSAGE>{head}{public.shown(self.render(view))}</HOOK_MESSAGE>"
 
     def render(self, view: Call, entry: Sequence[Statement] = ()) -> str:
         """Return the object's XML with its new and previous state, and a VM's earlier history.
