@@ -14,6 +14,7 @@ PROGRAM = shutil.which("slapd") or shutil.which("/usr/sbin/slapd")
 BASE = "dc=example"
 ADMIN, PASSWORD = f"cn=admin,{BASE}", "directory-secret"
 
+_TLS = "TLSCertificateFile tls.crt\nTLSCertificateKeyFile tls.key\n"
 _CONFIG = f"""\
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
@@ -21,8 +22,6 @@ include /etc/ldap/schema/nis.schema
 modulepath /usr/lib/ldap
 moduleload back_mdb
 moduleload memberof
-TLSCertificateFile tls.crt
-TLSCertificateKeyFile tls.key
 # Like Active Directory, take a DN without a password for an anonymous login.
 allow bind_anon_dn
 database mdb
@@ -50,15 +49,15 @@ class Slapd:
 
 
 @contextmanager
-def running(folder: Path, address: str = "127.0.0.1") -> Iterator[Slapd]:
+def running(folder: Path, address: str = "127.0.0.1", *, has_tls: bool = True) -> Iterator[Slapd]:
     """Run a server with an empty database in a new folder."""
     folder.mkdir()
-    (folder / "slapd.conf").write_text(_CONFIG)
+    (folder / "slapd.conf").write_text((_TLS if has_tls else "") + _CONFIG)
     subprocess.run(
         _CERTIFY.format(address=address).split(), cwd=folder, check=True, capture_output=True
     )
     port, tls_port = free_ports(2)
-    urls = f"ldap://{address}:{port} ldaps://{address}:{tls_port}"
+    urls = f"ldap://{address}:{port}" + (f" ldaps://{address}:{tls_port}" if has_tls else "")
     command = [PROGRAM or "slapd", "-d", "none", "-f", "slapd.conf", "-h", urls]
     with subprocess.Popen(command, cwd=folder) as process:
         try:

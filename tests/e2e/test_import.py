@@ -127,6 +127,7 @@ def test_from_a_server_that_changes(nodes: None, namespace: str, old: Database) 
             "host": address,
             "port": port,
             "user": "reader",
+            "insecure": True,
             "passwordSecretRef": {"name": OLD},
         }
         zone = declare(namespace, 1, storage=None, file=None, mysql=mysql)

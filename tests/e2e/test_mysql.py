@@ -51,7 +51,7 @@ def test_each_schema_has_the_rows_after_scaling_and_a_failover(nodes: None, name
         server.run("CREATE USER writer IDENTIFIED BY 'writer''s'")
         server.run(rf"GRANT ALL ON `one\_{namespace}\_%`.* TO writer")
         buckets.make_secret(namespace, SECRET, {"password": "writer's"})
-        mysql = {"host": address, "port": port, "user": "writer"}
+        mysql = {"host": address, "port": port, "user": "writer", "insecure": True}
         manifest = onezones.example("three-servers")
         manifest["spec"] |= {
             "database": {

@@ -10,6 +10,7 @@ import aiohttp
 import pytest
 import yaml
 from lxml import etree
+from structlog.testing import capture_logs
 
 from lab import slapd
 from lab.processes import free_ports
@@ -18,6 +19,7 @@ from lab.zonelab.zone import Zone
 from oned.api import ldap_logins
 from oned.api.logins.ldap.client import ldap3
 from oned.base.clock_and_rng import SYSTEM
+from oned.config import kinds, ldap
 from oned.server.probes.identity_providers import Ldap
 
 pytestmark = [
@@ -193,6 +195,46 @@ async def test_tls_verifies_the_ca_and_host_name(call, configure, directory, met
     assert UNAVAILABLE in await call(ALICE)
     configure(port=port, encryption=trusted)
     assert groups(await call(ALICE)) == {DEV, OPS}
+
+
+@pytest.fixture
+def remote(monkeypatch, directory):
+    """Treat 127.0.0.1 as another machine, and the directory's second port as 636."""
+    monkeypatch.setattr(kinds, "is_loopback", lambda _host: False)
+    monkeypatch.setattr(ldap, "LDAPS_PORTS", (directory.tls_port,))
+
+
+@pytest.mark.usefixtures("remote")
+@pytest.mark.parametrize("port", ["port", "tls_port"])
+async def test_a_remote_directory_needs_a_trusted_certificate(
+    server, call, configure, directory, port, *, monkeypatch
+):
+    port, probe = getattr(directory, port), Ldap(server.changes.services)
+    configure(port=port)
+    with capture_logs() as logs:
+        assert UNAVAILABLE in await call(ALICE)
+    for text in (str(logs), await probe.check()):
+        assert "self-signed certificate" in text
+        assert ":ca_file" in text
+    configure(port=port, encryption={":tls_options": {":ca_file": str(directory.certificate)}})
+    assert groups(await call(ALICE)) == {DEV, OPS}
+    configure(port=port)
+    monkeypatch.setenv("SSL_CERT_FILE", str(directory.certificate))
+    assert groups(await call(BOB)) == {1}
+
+
+@pytest.mark.usefixtures("remote")
+@pytest.mark.parametrize("options", [{}, {"host": "ldap://127.0.0.1", "encryption": ":simple_tls"}])
+async def test_clear_text_to_a_remote_directory_must_be_asked_for(
+    server, configure, tmp_path, options
+):
+    probe = Ldap(server.changes.services)
+    with slapd.running(tmp_path / "plain", has_tls=False) as plain:
+        configure(port=plain.port, **options)
+        assert "refuses StartTLS" in (fault := await probe.check())
+        assert ":encryption: false" in fault
+        configure(port=plain.port, encryption=False)
+        assert await probe.check() == ""
 
 
 @pytest.mark.parametrize("options", [{"mapping_default": None}, {"group": dn("dev")}])

@@ -1,5 +1,6 @@
 """ldap_auth.conf is read as OpenNebula reads it, and mistakes are named."""
 
+import re
 import subprocess
 import sys
 
@@ -61,6 +62,30 @@ def test_errors_name_the_cause_but_no_password(load, rest, cause):
     with pytest.raises(ConfigError, match=cause) as caught:
         load(SERVER + rest)
     assert "hush" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("options", "method"),
+    [
+        ("", None),
+        (":host: '::1'", None),
+        (":host: 127.0.0.2", None),
+        (":port: 636", "simple_tls"),
+        (":encryption: :start_tls", "start_tls"),
+        (":host: localhost.example.com", "start_tls"),
+        (":host: 192.0.2.1, :encryption: null", "start_tls"),
+        (":host: ldap, :port: 636", "simple_tls"),
+        (":host: ldap, :port: 3269, :encryption: {:tls_options: {:ca_file: a}}", "simple_tls"),
+        (":host: ldap, :port: 636, :encryption: :start_tls", "start_tls"),
+        (":host: ldap, :encryption: {:method: :simple_tls}", "simple_tls"),
+        (":host: ldap, :encryption: true", "start_tls"),
+        (":host: ldap, :encryption: false", None),
+    ],
+)
+def test_what_is_left_unsaid_means_tls_beyond_loopback(load, options, method):
+    quoted = re.sub(r"(?<![\w:']):\w+", r"'\g<0>'", options)  # YAML's flow style needs that.
+    tls = load(f"a: {{base: dc=example, {quoted}}}\n{ORDER}").order[0][0].tls
+    assert (tls and tls.method) == method
 
 
 FIRST_LOAD_IN_THREADS = """

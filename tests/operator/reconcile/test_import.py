@@ -149,6 +149,11 @@ async def test_an_unusable_key_stops_everything(secret, data, cause):
     ("source", "location", "port"),
     [
         (MYSQL, "mysql://a%40b@[fd00::3]:3306/opennebula", 3306),
+        (
+            MYSQL | {"mysql": MYSQL["mysql"] | {"insecure": True}},
+            "mysql://a%40b@[fd00::3]:3306/opennebula?insecure=yes",
+            3306,
+        ),
         (S3, "s3://old/dumps/one.db", 9000),
     ],
 )

@@ -60,7 +60,9 @@ def test_invalid_fields_are_refused(invalid):
         build_zone(database=invalid)
 
 
-@pytest.mark.parametrize("item", [{"PORT": 1}, {"db_name": "other"}, {"USER": "root"}])
+@pytest.mark.parametrize(
+    "item", [{"PORT": 1}, {"db_name": "other"}, {"USER": "root"}, {"INSECURE": "YES"}]
+)
 def test_config_cannot_contradict_it(item):
     assert choose_config(build_zone(config={"DB": item}), ObservedZone())[1] is None
     _, refusal = choose_config(build_zone(config={"DB": item}, database=database()), ObservedZone())
@@ -81,3 +83,11 @@ def test_the_policy_opens_only_its_port():
         return {port["port"] for rule in policy["spec"]["egress"] for port in rule["ports"]}
 
     assert egress(database=database()) - egress() == {3307}
+
+
+def test_only_the_field_insecure_gives_up_verified_tls():
+    def is_insecure(**changes):
+        zone = build_zone(database=database(caSecretRef=None, **changes))
+        return parse_config(build_oned_conf(zone)).database.is_insecure
+
+    assert (is_insecure(), is_insecure(insecure=True)) == (False, True)

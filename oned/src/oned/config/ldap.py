@@ -10,8 +10,12 @@ lazy import yaml
 
 from oned.base import textfiles
 from oned.base.errors import ConfigError
+from oned.config import kinds
 
 SIZE_MAX = 64 * 1024
+
+LDAPS_PORTS = (636, 3269)
+"""The ports on which TLS begins at once. The second is Active Directory's global catalog."""
 
 _NAME = r"(?:[A-Za-z][\w-]*|\d+(?:\.\d+)+)"
 _Name = Annotated[str, Meta(pattern=rf"^{_NAME}(?:;[\w-]+)*$")]
@@ -33,7 +37,7 @@ class TlsOptions(_Strict, frozen=True):
 
 
 class Encryption(_Strict, frozen=True):
-    method: _Method
+    method: _Method | None = None
     tls_options: TlsOptions = field(default_factory=TlsOptions)
 
 
@@ -46,7 +50,7 @@ class Server(_Strict, frozen=True):
     user: str | None = None
     password: str | None = None
     auth_method: Literal["simple", "anonymous"] = "simple"
-    encryption: _Method | Encryption | None = None
+    encryption: _Method | Encryption | bool | None = None
     timeout: Annotated[int, Meta(ge=1, le=60)] = 15
     user_field: _Name = "cn"
     group: str | None = None
@@ -74,10 +78,18 @@ class Server(_Strict, frozen=True):
 
     @property
     def tls(self) -> Encryption | None:
-        """The ``encryption`` option as an ``Encryption``, even if it names only a method; None
-        without TLS.
+        """The TLS settings, always with a method; None for clear text.
+
+        Clear text needs ``:encryption: false``, or a loopback host and no ``:encryption``.
         """
-        return Encryption(self.encryption) if isinstance(self.encryption, str) else self.encryption
+        given = self.encryption
+        is_ldaps = self.port in LDAPS_PORTS
+        if given is False or (given is None and not is_ldaps and kinds.is_loopback(self.host)):
+            return None
+        if not isinstance(given, Encryption):
+            given = Encryption(given if isinstance(given, str) else None)
+        usual: _Method = "simple_tls" if is_ldaps else "start_tls"
+        return Encryption(given.method or usual, given.tls_options)
 
 
 class Directories(Struct, frozen=True):

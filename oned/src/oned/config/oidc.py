@@ -2,7 +2,6 @@
 
 from contextlib import suppress
 from dataclasses import dataclass
-from ipaddress import ip_address
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -18,8 +17,7 @@ def is_protected(url: str) -> bool:
     with suppress(ValueError):
         parts = urlsplit(kinds.Endpoint().parse(url))
         if "@" not in parts.netloc and "#" not in url:
-            host = parts.hostname or ""
-            return parts.scheme == "https" or host == "localhost" or ip_address(host).is_loopback
+            return parts.scheme == "https" or kinds.is_loopback(parts.hostname or "")
     return False
 
 

@@ -86,7 +86,8 @@ class DatabaseSettings:
         connections: accepted; one is used, and one more while tables are compared.
         compare_binary: accepted; names are compared by their bytes.
         password_file: has the password instead.
-        ca_file: requires TLS, with a certificate that this CA has signed.
+        ca_file: replaces the system's CAs, and requires TLS on loopback too.
+        is_insecure: without ``ca_file``, use no verified TLS even beyond loopback.
         is_shared: all servers use these settings, so ``schema`` is only a prefix.
     """
 
@@ -103,6 +104,7 @@ class DatabaseSettings:
     compare_binary: bool = single("COMPARE_BINARY", types.BOOLEAN, False)
     password_file: Path | None = lenient("PASSWD_FILE", kinds.OptionalPath(), None)
     ca_file: Path | None = lenient("CA_FILE", kinds.OptionalPath(), None)
+    is_insecure: bool = lenient("INSECURE", types.BOOLEAN, False)
     is_shared: bool = lenient("SHARED", types.BOOLEAN, False)
 
 

@@ -293,7 +293,7 @@ IDENTITY_PROVIDER = Problem(
     Severity.DEGRADED,
     Subject.SERVER,
     "Twice in a row, it gets no answer from the OpenID Connect provider, or from any server of"
-    " an LDAP directory",
+    " an LDAP directory, or cannot verify their TLS",
     "Repair the provider, or this server's route to it. Local passwords and tokens still work.",
 )
 

@@ -34,7 +34,19 @@ class Trouble(Enum):
         "Repair PASSWD_FILE and CA_FILE of oned.conf",
         "Repair the Secrets of spec.database.mysql",
     )
-    TLS = "MySQL has no TLS, or an untrusted certificate", "Check MySQL's certificate, and the CA"
+    NO_TLS = (
+        "MySQL offers no TLS",
+        "Turn on TLS in MySQL, or allow clear text with INSECURE = YES in DB of oned.conf",
+        "Turn on TLS in MySQL, or allow clear text with spec.database.mysql.insecure",
+    )
+    TLS = (
+        "MySQL's certificate is not trusted, or is for another host",
+        "Give MySQL a certificate for SERVER, and name a private CA in DB/CA_FILE of oned.conf",
+        (
+            "Give MySQL a certificate for its host, and name a private CA in"
+            " spec.database.mysql.caSecretRef"
+        ),
+    )
     PRIVILEGES = (
         "its user lacks privileges",
         "GRANT ALL on the schema to the USER of oned.conf",

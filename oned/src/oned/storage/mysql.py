@@ -131,6 +131,7 @@ _CODES = {
     Trouble.LOCKED: (ER.LOCK_WAIT_TIMEOUT, ER.LOCK_DEADLOCK),
     Trouble.ALTERED: (ER.BAD_FIELD_ERROR, ER.NO_DEFAULT_FOR_FIELD),
     Trouble.CROWDED: (ER.CON_COUNT_ERROR, ER.TOO_MANY_USER_CONNECTIONS),
+    Trouble.NO_TLS: (CR.CR_SSL_CONNECTION_ERROR,),
     Trouble.DOWN: (CR.CR_CONN_HOST_ERROR, CR.CR_SERVER_GONE_ERROR, CR.CR_SERVER_LOST),
 }
 _LOST = (pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError, OSError)
@@ -147,8 +148,7 @@ def translated(error: BaseException, doing: str) -> StorageError:
     trouble = next((trouble for trouble, codes in _CODES.items() if code in codes), Trouble.OTHER)
     if code == CR.CR_SERVER_LOST and isinstance(error.__context__, TimeoutError):
         trouble = Trouble.SLOW
-    is_untrusted = isinstance(error.__context__, ssl.SSLCertVerificationError)
-    if is_untrusted or code == CR.CR_SSL_CONNECTION_ERROR:
+    if isinstance(error.__context__, ssl.SSLCertVerificationError):
         trouble = Trouble.TLS
     if isinstance(error, _LOST) and code not in _REFUSED:
         return DatabaseFailed(trouble.message(text))

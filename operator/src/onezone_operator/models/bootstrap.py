@@ -29,7 +29,11 @@ class MySqlSource(Model):
     """Secret with the key password."""
 
     ca_secret_ref: SecretReference | None = None
-    """Secret with the key ca.crt. With it, the connection requires TLS."""
+    """Secret with the key ca.crt. MySQL must have TLS and a certificate for host, from this CA or
+    else from a public one."""
+
+    insecure: bool = False
+    """Accept any certificate, or clear text, unless caSecretRef is set."""
 
     @property
     def address(self) -> str:

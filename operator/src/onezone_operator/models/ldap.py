@@ -13,7 +13,8 @@ class Ldap(Model):
 
     secret_ref: NameReference
     """A Secret with the key ldap_auth.conf and any CA files that it names. The chart's
-    allowed.secrets must list it. Changes apply without a restart."""
+    allowed.secrets must list it. Changes apply without a restart. The directory must have TLS
+    that these or the public CAs verify, unless the file says ":encryption: false"."""
 
     create_users: bool = True
     """Create a user at the first login. DEFAULT_AUTH in spec.config overrides this."""

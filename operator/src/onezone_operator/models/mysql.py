@@ -28,8 +28,12 @@ class MySqlCopy(Model):
     without a restart."""
 
     ca_secret_ref: SecretReference | None = None
-    """Secret with the key ca.crt, likewise. With it, the connection requires TLS and a certificate
-    for host."""
+    """Secret with the key ca.crt, likewise. MySQL must have TLS and a certificate for host, from
+    this CA or else from a public one."""
+
+    insecure: bool = False
+    """Accept any certificate, or clear text, unless caSecretRef is set. The network can then read
+    the zone's tables."""
 
     schema_prefix: Annotated[str, Field(max_length=24, pattern=r"^[a-z][a-z0-9_]*$")] = "one"
     """Each server creates the schema <schemaPrefix>_<namespace>_<pod>. Clusters that share a MySQL

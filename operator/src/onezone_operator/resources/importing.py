@@ -54,7 +54,9 @@ def secret_keys(source: ImportSource) -> Iterator[tuple[str, str, str]]:
 
 def dry_run_name(zone: OneZone, source: ImportSource) -> str:
     """Return the name of the dry run's Job, with a hash of the settings that affect its result."""
-    described = source.model_dump(exclude={"storage": {"s3": {"web_identity"}}})
+    described = source.model_dump(
+        exclude={"storage": {"s3": {"web_identity"}}, "mysql": {"insecure"}}
+    )
     inputs: list[object] = [zone.metadata.uid, described, zone.spec.image, config_digest(zone)]
     inputs += [build_resources(zone, zone.spec.job_resources), zone.spec.outbound.model_dump()]
     # These count only if they are set, so that a new field leaves a running Job its name.
@@ -65,6 +67,7 @@ def dry_run_name(zone: OneZone, source: ImportSource) -> str:
         build_affinity(zone, is_server=False),
         zone.spec.labels,
         "runAsUser" not in build_user(zone),
+        "insecure" if source.mysql and source.mysql.insecure else None,
     )
     inputs += filter(None, optional)
     return naming.import_job_name(zone.name, digest(inputs)[:8])
@@ -159,6 +162,8 @@ def _location(source: ImportSource) -> str:
         assert source.storage is not None
         assert source.file is not None
         return file_location(source.storage, "", source.file)
-    query = f"?ca={_FILES}/{naming.AUTHORITY_KEY}" if mysql.ca_secret_ref else ""
+    query = "?insecure=yes" if mysql.insecure else ""
+    if mysql.ca_secret_ref:
+        query = f"?ca={_FILES}/{naming.AUTHORITY_KEY}"
     user, database = (quote(each, safe="") for each in (mysql.user, mysql.database))
     return f"mysql://{user}@{mysql.address}/{database}{query}"

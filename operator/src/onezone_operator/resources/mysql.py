@@ -25,6 +25,7 @@ def _items(mysql: MySqlCopy) -> dict[str, object]:
         "PASSWD": "",  # An image that predates PASSWD_FILE must not log in with the default.
         "PASSWD_FILE": f"{DIRECTORY}/{PASSWORD_KEY}",
         "CA_FILE": f"{DIRECTORY}/{naming.AUTHORITY_KEY}" if mysql.ca_secret_ref else "",
+        **({"INSECURE": "YES"} if mysql.insecure else {}),
         "DB_NAME": mysql.schema_prefix,
         "SHARED": "YES",
     }
@@ -43,7 +44,7 @@ def check_mysql_settings(zone: OneZone, settings: Iterable[Setting]) -> None:
     """Raise ``BadConfig`` if spec.config has an item that spec.database.mysql also sets."""
     if (mysql := zone.spec.database.mysql) is None:
         return
-    owned = {f"DB/{name}" for name in _items(mysql)}
+    owned = {f"DB/{name}" for name in (*_items(mysql), "INSECURE")}
     for setting in settings:
         if setting.path in owned:
             raise BadConfig(f"{setting.path} is set by the operator: use spec.database.mysql")

@@ -9,15 +9,25 @@ from urllib.parse import parse_qs, unquote, urlsplit
 import pymysql
 from pymysql.cursors import SSCursor
 
-from oned.agent.trust import client_context
 from oned.config import DatabaseSettings
 from oned.importing.sources import charsets
 from oned.importing.staging import TABLES, SourceError, Staging
-from oned.storage.mysql import CONNECT_SECONDS, PORT, SOCKET
+from oned.storage.mirror_trouble import Message, Trouble
+from oned.storage.mysql import CONNECT_SECONDS, PORT, SOCKET, translated
+from oned.storage.mysql_login import tls_context
 
 ANSWER_SECONDS = 300
 
-_FORM = "give mysql://USER@HOST[:PORT]/DATABASE, optionally with ?ca=FILE or ?socket=FILE"
+_FORM = (
+    "give mysql://USER@HOST[:PORT]/DATABASE, optionally with ?ca=FILE, ?socket=FILE or"
+    " ?insecure=yes"
+)
+_REMEDIES = {
+    Trouble.NO_TLS: "Turn on TLS in MySQL, or allow clear text with the source"
+    " mysql://USER@HOST/DATABASE?insecure=yes (in a OneZone: insecure)",
+    Trouble.TLS: "The certificate must name the host. Name a private CA with the source"
+    " mysql://USER@HOST/DATABASE?ca=FILE (in a OneZone: caSecretRef)",
+}
 _COLUMNS = (
     "SELECT table_name, lower(column_name), coalesce(character_set_name, '')"
     " FROM information_schema.columns WHERE table_schema = database()"
@@ -26,7 +36,7 @@ _COLUMNS = (
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """A database, and how to reach it. With ``ca``, the connection uses verified TLS."""
+    """A database, and how to reach it. ``tls_context`` says when it must have verified TLS."""
 
     host: str
     port: int
@@ -35,6 +45,7 @@ class Server:
     password: str = field(repr=False)
     socket: str = ""
     ca: str = ""
+    is_insecure: bool = False
 
     def __str__(self) -> str:
         return (
@@ -56,29 +67,27 @@ class Server:
         if parts.password is not None:
             raise SourceError("other users can see a password in the URL: set MYSQL_PWD instead")
         database = unquote(parts.path.strip("/"))
-        if not (parts.hostname and parts.username and database) or options.keys() - {
-            "ca",
-            "socket",
-        }:
+        socket, ca, insecure = (options.pop(it, [""])[-1] for it in ("socket", "ca", "insecure"))
+        if options or insecure not in {"", "yes"}:
             raise SourceError(_FORM)
-        paths = {name: values[-1] for name, values in options.items()}
-        return cls(parts.hostname, port, unquote(parts.username), database, password, **paths)
+        if not (parts.hostname and parts.username and database):
+            raise SourceError(_FORM)
+        user = unquote(parts.username)
+        return cls(parts.hostname, port, user, database, password, socket, ca, bool(insecure))
 
     @classmethod
     def of(cls, settings: DatabaseSettings, password: str) -> Self:
         """Return the server that the DB section of an oned.conf names."""
         socket = settings.server if settings.server.startswith("/") else ""
         host = "localhost" if socket else settings.server
-        return cls(host, settings.port, settings.user, settings.schema, password, socket)
+        tls = str(settings.ca_file or ""), settings.is_insecure
+        return cls(host, settings.port, settings.user, settings.schema, password, socket, *tls)
 
     def connect(self) -> pymysql.Connection[Any]:
         is_local = self.host == "localhost" and not self.port and SOCKET.exists()
-        tls: dict[str, Any] = {"ssl_verify_cert": True, "ssl_verify_identity": True}
-        if self.ca and not Path(self.ca).is_file():
-            raise SourceError(f"there is no file {self.ca}")
-        if self.ca:
-            client_context(self.ca)  # Unlike PyMySQL's, its error names the file and the cause.
-        secured: dict[str, Any] = tls | {"ssl_ca": self.ca} if self.ca else {}
+        ca = Path(self.ca) if self.ca else None
+        if ca and not ca.is_file():
+            raise SourceError(f"there is no file {ca}")
         return pymysql.connect(
             host=self.host,
             port=self.port or PORT,
@@ -93,7 +102,7 @@ class Server:
             write_timeout=ANSWER_SECONDS,
             cursorclass=SSCursor,
             program_name="onedb",
-            **secured,
+            ssl=tls_context(self.socket or self.host, ca, is_insecure=self.is_insecure),
         )
 
 
@@ -116,7 +125,10 @@ def read(server: Server, staging: Staging) -> None:
                 if staging.declare(table, list(columns)):
                     _read_table(cursor, table, columns.get("body", ""), staging)
     except (pymysql.Error, OSError) as error:
-        raise SourceError(str(error.args[-1] if error.args else error)) from None
+        text = str(error.args[-1] if error.args else error)
+        if remedy := _REMEDIES.get(Message.of(translated(error, "import")).trouble):
+            text += f". {remedy}"
+        raise SourceError(text) from None
 
 
 def _read_table(cursor: Any, table: str, charset: str, staging: Staging) -> None:

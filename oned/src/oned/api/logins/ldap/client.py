@@ -6,9 +6,11 @@ The functions block, and the module is imported at its first use.
 is resolved.
 """
 
+import ssl
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -22,30 +24,50 @@ from oned.resources.accounts.directory_users import Entry, normalize
 with warnings.catch_warnings():
     warnings.simplefilter("ignore", DeprecationWarning)  # ldap3 uses old names of pyasn1
     import ldap3
-    from ldap3.core.exceptions import LDAPException
+    from ldap3.core.exceptions import LDAPException, LDAPStartTLSError
     from ldap3.utils.conv import escape_filter_chars
 
 GROUPS_MAX = 4096
 
 _BUSY = 51
 _UNAVAILABLE = 52
+_NO_TLS = (
+    "it refuses StartTLS. Turn on TLS in the directory, or send passwords in clear text with"
+    " ':encryption: false' in ldap_auth.conf"
+)
+_UNTRUSTED = (
+    "its certificate is not accepted: {}. It must name :host, and a private CA must be the :ca_file"
+    " of :encryption: :tls_options in ldap_auth.conf"
+)
 _log = structlog.get_logger()
 
 
+class _TlsFailed(ConnectionError):
+    """A server answers, but not with verified TLS. The text has the cause and the remedy."""
+
+
 class _VerifiedTls(ldap3.Tls):  # type: ignore[misc]
-    """Leaves the check of certificate and host name to the standard library."""
+    """Leaves the check of certificate and host name to the standard library.
+
+    ``fault`` keeps the reason why it has failed, which ldap3 would bury in its own error's text.
+    """
 
     def __init__(self, ca_file: Path | None) -> None:
         super().__init__()
         self._context = client_context(cafile=ca_file)
+        self.fault = ""
 
     def wrap_socket(self, connection: Any, do_handshake: bool = False) -> None:
         """Replace the connection's socket with a TLS socket that verifies the server."""
-        connection.socket = self._context.wrap_socket(
-            connection.socket,
-            server_hostname=connection.server.host,
-            do_handshake_on_connect=do_handshake,
-        )
+        try:
+            connection.socket = self._context.wrap_socket(
+                connection.socket,
+                server_hostname=connection.server.host,
+                do_handshake_on_connect=do_handshake,
+            )
+        except ssl.SSLCertVerificationError as error:
+            self.fault = _UNTRUSTED.format(error.verify_message.rstrip("."))
+            raise
 
 
 def verify(path: Path, name: str, password: str, *, with_outsiders: bool = False) -> Entry | None:
@@ -83,33 +105,36 @@ def verify(path: Path, name: str, password: str, *, with_outsiders: bool = False
 def unreachable(path: Path) -> list[str]:
     """Probe each directory. Return the ``host:port`` of all servers of the unreachable ones.
 
-    A directory is unreachable only if none of its servers answers.
+    A directory is unreachable only if none of its servers answers. A fault of TLS follows the
+    address, in parentheses.
 
     Raises:
         ConfigError: the configuration file at ``path`` is invalid.
     """
     directories = ldap.load(path)
-    silent = {
-        f"{server.host}:{server.port}"
-        for replicas in (*directories.order, *directories.by_pattern.values())
-        if not any(_answers(replica, path.parent) for replica in replicas)
-        for server in replicas
-    }
+    silent = set()
+    for replicas in (*directories.order, *directories.by_pattern.values()):
+        faults = list(takewhile(bool, (_fault(server, path.parent) for server in replicas)))
+        if len(faults) == len(replicas):
+            silent.update(faults)
     return sorted(silent)
 
 
-def _answers(server: ldap.Server, folder: Path) -> bool:
-    """Return True if the server answers an anonymous bind, and is not busy or unavailable.
+def _fault(server: ldap.Server, folder: Path) -> str:
+    """Return "" if the server answers an anonymous bind, and otherwise its address for a report.
 
-    A refusal counts as an answer. The configured ``:user`` is not used, because repeating a wrong
-    password could lock that account.
+    A refusal counts as an answer, unless the server is busy or unavailable. The configured
+    ``:user`` is not used, because repeating a wrong password could lock that account.
     """
+    address = f"{server.host}:{server.port}"
     try:
         with _connected(server, folder, is_anonymous=True) as link:
             link.bind()
-            return link.result["result"] not in (_BUSY, _UNAVAILABLE)
+            return address if link.result["result"] in (_BUSY, _UNAVAILABLE) else ""
+    except _TlsFailed as error:
+        return f"{address} ({error})"
     except LDAPException, OSError:
-        return False
+        return address
 
 
 def _ask(server: ldap.Server, folder: Path, name: str, password: str) -> Entry | None:
@@ -136,11 +161,12 @@ def _ask(server: ldap.Server, folder: Path, name: str, password: str) -> Entry |
 def _connected(server: ldap.Server, folder: Path, *, is_anonymous: bool = False) -> Iterator[Any]:
     """Open a connection with the configured encryption. The caller binds it."""
     method, ca_file = (tls.method, tls.tls_options.ca_file) if (tls := server.tls) else ("", None)
+    verifier = _VerifiedTls(folder / ca_file if ca_file else None) if tls else None
     address = ldap3.Server(
         server.host,
         server.port,
         use_ssl=method == "simple_tls",
-        tls=_VerifiedTls(folder / ca_file if ca_file else None) if tls else None,
+        tls=verifier,
         get_info=ldap3.NONE,
         connect_timeout=server.timeout,
     )
@@ -152,15 +178,33 @@ def _connected(server: ldap.Server, folder: Path, *, is_anonymous: bool = False)
         receive_timeout=server.timeout,
     )
     try:
-        link.open()
-        if method == "start_tls" and not link.start_tls():
-            raise ConnectionError("StartTLS was refused")
+        _open(link, verifier)
         yield link
     finally:
         with suppress(LDAPException, OSError):
             link.unbind()
         if link.socket:
             link.socket.close()
+
+
+def _open(link: Any, verifier: _VerifiedTls | None) -> None:
+    """Connect. With a ``verifier``, the connection has verified TLS afterwards.
+
+    Raises:
+        _TlsFailed: the server refuses StartTLS, or its certificate is not accepted.
+        LDAPException: the connection fails.
+    """
+    try:
+        link.open()
+        # Ask ldap3, since a :host that is a URL overrides the method.
+        if verifier and not link.server.ssl and not link.start_tls():
+            raise _TlsFailed(_NO_TLS)
+    except LDAPException as error:
+        if verifier and verifier.fault:
+            raise _TlsFailed(verifier.fault) from None
+        if isinstance(error, LDAPStartTLSError) and link.result and link.result["result"]:
+            raise _TlsFailed(_NO_TLS) from None
+        raise
 
 
 def _find(link: Any, server: ldap.Server, name: str) -> Entry | None:
