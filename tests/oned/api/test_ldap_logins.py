@@ -18,8 +18,9 @@ from lab.slapd import BASE
 from lab.zonelab.zone import Zone
 from oned.api import ldap_logins
 from oned.api.logins.ldap.client import ldap3
+from oned.base import addresses
 from oned.base.clock_and_rng import SYSTEM
-from oned.config import kinds, ldap
+from oned.config import ldap
 from oned.server.probes.identity_providers import Ldap
 
 pytestmark = [
@@ -200,7 +201,7 @@ async def test_tls_verifies_the_ca_and_host_name(call, configure, directory, met
 @pytest.fixture
 def remote(monkeypatch, directory):
     """Treat 127.0.0.1 as another machine, and the directory's second port as 636."""
-    monkeypatch.setattr(kinds, "is_loopback", lambda _host: False)
+    monkeypatch.setattr(addresses, "is_loopback", lambda _host: False)
     monkeypatch.setattr(ldap, "LDAPS_PORTS", (directory.tls_port,))
 
 

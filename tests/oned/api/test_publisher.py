@@ -260,16 +260,16 @@ async def test_no_event_has_a_secret_under_any_name(
     await one("template.instantiate", await one("template.allocate", VM), "b", True, any_name)
     uid = await one("user.allocate", "alice", SECRET, "core", [])
     await one("user.update", uid, any_name, 1)
-    token = await one("user.login", "alice", "", 600, -1)
+    token = await one("user.login", "oneadmin", "", 600, -1)
     await one("user.delete", uid)
     await one("host.update", await one("host.allocate", "node", "dummy", "dummy", -1), any_name, 1)
     store = await one("datastore.allocate", f"{any_name} DS_MAD=dummy TM_MAD=dummy", -1)
     await one("datastore.delete", store)
-    await one("market.allocate", f'{any_name} MARKET_MAD=one ENDPOINT="https://a/?k={SECRET}"')
+    await one("market.allocate", f'{any_name} MARKET_MAD=one ENDPOINT="https://a/{SECRET}"')
     await one("document.allocate", f'NAME=a BODY="{SECRET}"', 100)
     await one("hook.allocate", f"NAME=h TYPE=api CALL=one.vm.rename COMMAND=/x ARGUMENTS={SECRET}")
     with pytest.raises(pyone.OneException, match=SECRET):
-        await one("vm.allocate", f"CPU=1 MEMORY={SECRET}", True)
+        await one("vm.allocate", f"CPU=1 MEMORY=1 DISK=[IMAGE={SECRET}]", True)
     for table in ("vm_pool", "host_pool", "network_pool"):
         ((body,),) = database.rows(f"SELECT body FROM {table} WHERE oid = 0")
         assert SECRET in body
@@ -280,7 +280,8 @@ async def test_no_event_has_a_secret_under_any_name(
     assert [secret for secret in (SECRET, token, "246801357") if secret in text] == []
     update = next(it for it in received if it.findtext("CALL") == "one.vm.update")
     assert update.xpath("//*[TYPE='IN']/VALUE/text()") == ["****", "0", "READY=YES", "1"]
-    vm, host, network = (it[-1] for it in received if it.findtext("HOOK_TYPE") == "STATE")
+    objects = {it.findtext("HOOK_OBJECT"): it[-1] for it in received}
+    vm, host, network = objects["VM"], objects["HOST"], objects["NET"]
     assert (host.findtext("NAME"), network.findtext("AR_POOL/AR/SIZE")) == ("node", "4")
     expected = {
         "NAME": "web",

@@ -7,8 +7,9 @@ import pytest
 
 from lab import mariadb
 from lab.processes import free_ports, wait_until
+from oned.base import addresses
 from oned.base.errors import StorageError
-from oned.config import kinds, parse_config
+from oned.config import parse_config
 from oned.importing.sources import mysql_server
 from oned.importing.staging import SourceError
 from oned.model.tables.entry import Change
@@ -53,7 +54,7 @@ def secured(files):
 @pytest.fixture
 def remote(monkeypatch):
     """Treat 127.0.0.1 as another machine."""
-    monkeypatch.setattr(kinds, "is_loopback", lambda _host: False)
+    monkeypatch.setattr(addresses, "is_loopback", lambda _host: False)
 
 
 def settings(port, more=""):

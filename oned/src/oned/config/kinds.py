@@ -355,11 +355,3 @@ def is_host(text: str) -> bool:
     except ValueError:
         return _HOST_NAME.fullmatch(text) is not None
     return True
-
-
-def is_loopback(host: str) -> bool:
-    """Return True for ``localhost`` and loopback addresses. No name is resolved."""
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host.lower() == "localhost"

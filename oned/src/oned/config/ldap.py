@@ -8,9 +8,8 @@ import msgspec
 from msgspec import Meta, Struct, field
 lazy import yaml
 
-from oned.base import textfiles
+from oned.base import addresses, textfiles
 from oned.base.errors import ConfigError
-from oned.config import kinds
 
 SIZE_MAX = 64 * 1024
 
@@ -84,7 +83,7 @@ class Server(_Strict, frozen=True):
         """
         given = self.encryption
         is_ldaps = self.port in LDAPS_PORTS
-        if given is False or (given is None and not is_ldaps and kinds.is_loopback(self.host)):
+        if given is False or (given is None and not is_ldaps and addresses.is_loopback(self.host)):
             return None
         if not isinstance(given, Encryption):
             given = Encryption(given if isinstance(given, str) else None)

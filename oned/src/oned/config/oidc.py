@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from oned.base.addresses import is_loopback
 from oned.config import kinds
 from oned.config.declarations import lenient, per_server
 
@@ -17,7 +18,7 @@ def is_protected(url: str) -> bool:
     with suppress(ValueError):
         parts = urlsplit(kinds.Endpoint().parse(url))
         if "@" not in parts.netloc and "#" not in url:
-            return parts.scheme == "https" or kinds.is_loopback(parts.hostname or "")
+            return parts.scheme == "https" or is_loopback(parts.hostname or "")
     return False
 
 

@@ -8,9 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from oned.agent.trust import client_context
-from oned.base import textfiles
+from oned.base import addresses, textfiles
 from oned.base.errors import StorageError
-from oned.config import kinds
 from oned.config.settings import DatabaseSettings
 from oned.storage.mirror_trouble import Trouble
 
@@ -26,7 +25,7 @@ def tls_context(server: str, ca_file: Path | None, *, is_insecure: bool) -> ssl.
     Raises:
         OSError: ``ca_file`` cannot be used.
     """
-    is_exempt = is_insecure or server.startswith("/") or kinds.is_loopback(server)
+    is_exempt = is_insecure or server.startswith("/") or addresses.is_loopback(server)
     return None if is_exempt and not ca_file else client_context(ca_file)
 
 

@@ -11,7 +11,6 @@ from urllib.parse import urlsplit
 
 from oned.base.addresses import is_loopback
 from oned.config import Config
-from oned.config.kinds import is_loopback
 from oned.leader_hooks.addresses import named_addresses
 from oned.model.accounts import services
 
