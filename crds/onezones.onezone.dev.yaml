@@ -233,8 +233,8 @@ spec:
                             minLength: 1
                             type: string
                       caSecretRef:
-                        description: Secret with the key ca.crt, likewise. With it, the connection requires
-                          TLS and a certificate for host.
+                        description: Secret with the key ca.crt, likewise. MySQL must have TLS and a certificate
+                          for host, from this CA or else from a public one.
                         required:
                         - name
                         type: object
@@ -244,6 +244,11 @@ spec:
                             maxLength: 253
                             minLength: 1
                             type: string
+                      insecure:
+                        default: false
+                        description: Accept any certificate, or clear text, unless caSecretRef is set.
+                          The network can then read the zone's tables.
+                        type: boolean
                       schemaPrefix:
                         default: one
                         description: Each server creates the schema <schemaPrefix>_<namespace>_<pod>.
@@ -614,8 +619,10 @@ spec:
                 type: object
                 properties:
                   secretRef:
-                    description: A Secret with the key ldap_auth.conf and any CA files that it names.
-                      The chart's allowed.secrets must list it. Changes apply without a restart.
+                    description: 'A Secret with the key ldap_auth.conf and any CA files that it names.
+                      The chart''s allowed.secrets must list it. Changes apply without a restart. The
+                      directory must have TLS that these or the public CAs verify, unless the file says
+                      ":encryption: false".'
                     required:
                     - name
                     type: object
@@ -745,9 +752,9 @@ spec:
                 properties:
                   enabled:
                     default: false
-                    description: 'Publish them on port 2101, inside the cluster only. The port has no
-                      login and shows every user''s VMs: restrict it with networkPolicy.eventsFrom. spec.fireEdge
-                      and spec.oneFlow open the port too.'
+                    description: Publish them on port 2101, inside the cluster only. They carry no secrets,
+                      but any pod can see all VMs' names, states and addresses, unless networkPolicy.eventsFrom
+                      restricts the port. spec.fireEdge and spec.oneFlow open the port too.
                     type: boolean
                 default:
                   enabled: false
@@ -3942,8 +3949,8 @@ spec:
                                 minLength: 1
                                 type: string
                           caSecretRef:
-                            description: Secret with the key ca.crt. With it, the connection requires
-                              TLS.
+                            description: Secret with the key ca.crt. MySQL must have TLS and a certificate
+                              for host, from this CA or else from a public one.
                             required:
                             - name
                             type: object
@@ -3953,6 +3960,11 @@ spec:
                                 maxLength: 253
                                 minLength: 1
                                 type: string
+                          insecure:
+                            default: false
+                            description: Accept any certificate, or clear text, unless caSecretRef is
+                              set.
+                            type: boolean
                       oneKeySecretRef:
                         description: 'Secret with the key one_key: OpenNebula''s /var/lib/one/.one/one_key.
                           It becomes the zone''s key.'
