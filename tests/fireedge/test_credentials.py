@@ -29,6 +29,8 @@ from tests.oned.console.authenticator_app import IN_SUNSTONE, SECRET, code
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
 PASSPHRASE = "correct horse & bättery"
+TOKEN = "for-sunstone"
+"""Stands in for the password of a user who has a second factor."""
 FACTOR = "TWO_FACTOR_AUTH_SECRET"
 OK, NEEDS_CODE, REFUSED = 200, 202, 401
 REPLACE, APPEND = 0, 1
@@ -64,8 +66,10 @@ class Login:
     def save(self, uid, template, mode=APPEND):
         self.call("PUT", f"user/update/{uid}", template=as_xml({"ROOT": template}), replace=mode)
 
-    def enrol(self):
-        """Scan the QR code, confirm it, and return its secret."""
+    def enrol(self, *, gets_token=True):
+        """Create ``TOKEN``, scan the QR code, confirm it, and return its secret."""
+        if gets_token:
+            self.call("POST", "user/login", user=self.name, token=TOKEN, expire=3600)
         image = base64.b64decode(self.call("GET", "tfa")["img"].partition(",")[2])
         uri = subprocess.check_output(["zbarimg", "--quiet", "--nodbus", "png:-"], input=image)
         secret = re.search(r"secret=(\w+)", uri.decode())[1]
@@ -114,8 +118,8 @@ def demo(ldap_conf, tmp_path_factory):
     try:
         demo.start()
         demo.run_vm("desktop", demo.add_tenant("early"), "GRAPHICS=[TYPE=VNC, PASSWD=sesame]")
+        demo.call("user.login", "early", TOKEN, 3600, -1, session="early:a-secret")
         demo.call("user.update", find(demo, "user", "early"), IN_SUNSTONE, APPEND)
-        demo.call("user.login", "early", "early-token", 3600, -1, session="early:a-secret")
         yield demo
     finally:
         demo.stop()
@@ -146,14 +150,14 @@ def tenant(demo, fireedge, uid):
 
 def test_earlier_credentials_work_in_a_newly_configured_fireedge(build, demo, tmp_path):
     with FireEdge(build, tmp_path, demo) as fireedge:
-        for password in ("a-secret", "early-token"):
-            assert Login(fireedge, "early", password).status == NEEDS_CODE
-            assert Login(fireedge, "early", password, SECRET).status == OK
+        assert Login(fireedge, "early", factor=SECRET).status == REFUSED
+        assert Login(fireedge, "early", TOKEN).status == NEEDS_CODE
+        assert Login(fireedge, "early", TOKEN, SECRET).status == OK
 
 
 def test_the_owner_gets_a_consoles_password(demo, fireedge):
     path = f"vm/{find(demo, 'vm', 'desktop')}/guacamole/vnc?download=true"
-    settings = Login(fireedge, "early", factor=SECRET).call("GET", path)
+    settings = Login(fireedge, "early", TOKEN, SECRET).call("GET", path)
     assert b"Password=sesame" in base64.b64decode(settings).splitlines()
 
 
@@ -181,8 +185,8 @@ def test_a_user_enrols_uses_and_removes_a_factor(fireedge, tenant, uid, labels):
     secret = tenant.enrol()
     if labels:
         tenant.save(uid, {"FIREEDGE": {"LABELS": labels}})
-    assert Login(fireedge, tenant.name, factor=SECRET).status == REFUSED
-    Login(fireedge, tenant.name, factor=secret).call("DELETE", "tfa")
+    assert Login(fireedge, tenant.name, TOKEN, SECRET).status == REFUSED
+    Login(fireedge, tenant.name, TOKEN, secret).call("DELETE", "tfa")
     assert Login(fireedge, tenant.name).status == OK
 
 
@@ -198,7 +202,7 @@ def test_a_page_that_was_opened_before_the_enrolment_keeps_the_factor(fireedge, 
     tenant.enrol()
     for _ in range(2):  # The second time, nothing but the factor differs.
         tenant.save(uid, {"FIREEDGE": {"SCHEME": "dark"}})
-        assert Login(fireedge, tenant.name).status == NEEDS_CODE
+        assert Login(fireedge, tenant.name, TOKEN).status == NEEDS_CODE
 
 
 def test_an_administrator_keeps_or_resets_a_factor_unseen(demo, fireedge, admin, tenant, uid):
@@ -209,16 +213,19 @@ def test_an_administrator_keeps_or_resets_a_factor_unseen(demo, fireedge, admin,
     template = admin.user(uid)["TEMPLATE"]
     assert secret not in str(template)
     admin.save(uid, template | {"NOTE": "a"})
-    assert Login(fireedge, tenant.name).status == NEEDS_CODE
-    assert Login(fireedge, tenant.name, factor=secret).status == OK
+    assert Login(fireedge, tenant.name, TOKEN).status == NEEDS_CODE
+    assert Login(fireedge, tenant.name, TOKEN, secret).status == OK
     demo.call("user.resetfactor", uid)  # Sunstone has no button for this.
     assert FACTOR not in str(Login(fireedge, tenant.name).user())
 
 
-def test_an_ldap_user_logs_in_and_enrols_but_gets_no_first_token(fireedge):
+def test_an_ldap_user_logs_in_and_enrols_but_gets_no_first_token(demo, fireedge):
     name = "ldap-protected"
     assert Login(fireedge, name).status == REFUSED
-    secret = Login(fireedge, name, PASSPHRASE).enrol()
-    assert Login(fireedge, name, PASSPHRASE).status == NEEDS_CODE
-    login = Login(fireedge, name, PASSPHRASE, secret)
+    login = Login(fireedge, name, PASSPHRASE)
     assert "use your LDAP password" in login.send("POST", "user/login", user=name, expire=60)[1]
+    demo.call("user.login", name, TOKEN, 3600, -1, session=f"{name}:{PASSPHRASE}")
+    secret = login.enrol(gets_token=False)
+    assert Login(fireedge, name, PASSPHRASE, secret).status == REFUSED
+    assert Login(fireedge, name, TOKEN).status == NEEDS_CODE
+    assert Login(fireedge, name, TOKEN, secret).status == OK

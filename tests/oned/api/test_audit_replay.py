@@ -139,6 +139,8 @@ def random_call(rng, database, method):
     if method is SUSPEND:
         return SERVER, [user.oid, user.name]
     administrator = replace(SERVER, via="api" if method.name == "one.user.login" else "console")
+    if method.name in ("one.user.enrollfactor", "one.user.spendcode"):  # oneadmin cannot enrol.
+        administrator = replace(administrator, uid=user.oid, uname=user.name)
     if method.name == "one.zone.setbody":
         digest = repairs.digest([user.body()])
         user.template.set("VM_USE_OPERATIONS", "hold")

@@ -262,6 +262,13 @@ async def test_only_a_verified_login_without_groups_ends_access(
     assert REFUSED in await call(token)
 
 
+async def test_with_a_second_factor_the_directorys_password_is_not_enough(call, one):
+    token = await call(ALICE, "user.login", ("alice", "", 600, -1))
+    await one("user.update", 2, "FIREEDGE=[TWO_FACTOR_AUTH_SECRET=MFRGGZDFMZTWQ2LK]", 1)
+    assert "needs a second factor" in await call(ALICE)
+    assert groups(await call(f"alice:{token}")) == {DEV, OPS}
+
+
 async def test_a_token_cannot_prolong_itself(call, skipped_seconds):
     token = await call(ALICE, "user.login", ("alice", "", 600, -1))
     assert await call(f"alice:{token}", "user.login", ("alice", token, 9000, -1)) == token

@@ -6,7 +6,7 @@ import pytest
 
 from oned.model.access.callers import SERVER
 from oned.model.accounts import passwords
-from oned.model.accounts.users import User
+from oned.model.accounts.users import Factor, User
 from oned.model.calls.failures import Failure
 from oned.model.tables.entry import Change
 from oned.resources.zone.credentials import conversion
@@ -42,6 +42,18 @@ async def test_a_short_password_is_taken_only_if_oneadmin_has_it_already(world):
         )
     await zone.changes.carry_out(RESET, ["a", "oneadmin", "short", True], SERVER, lambda: SERVER)
     assert await works(zone, "oneadmin:short")
+
+
+@scenario
+async def test_a_factor_from_an_earlier_release_is_removed_on_request(world):
+    zone, _ = await world.federate(2)
+    user = User.load(zone.database, 0)
+    user.factor = Factor("A" * 32)
+    zone.database.apply(Change((user.update(),)))
+    for removes in (False, True):
+        await zone.changes.carry_out(RESET, ["a", *NEW.split(":"), removes], SERVER, lambda: SERVER)
+        assert await works(zone, NEW)
+        assert bool(User.load(zone.database, 0).factor.secret) != removes
 
 
 @scenario

@@ -19,7 +19,8 @@ from tests.oned.processes.mixed_zone import MixedZone
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
 USERS = 32
-FACTOR = "SUNSTONE=[TWO_FACTOR_AUTH_SECRET=JBSWY3DPEHPK3PXP]"
+FACTOR = "SUNSTONE=[TMP_TWO_FACTOR_AUTH_SECRET=JBSWY3DPEHPK3PXP]"
+"""An enrolment that was begun: oneadmin cannot complete one."""
 
 
 @pytest.fixture(scope="module")

@@ -204,17 +204,15 @@ def test_a_console_keeps_its_password(zone, password, end):
     assert not password_after(end)
 
 
-def test_oneadmins_password_does_not_remove_its_factor(zone):
-    def append(noun, text):
-        zone(ONEADMIN, f"one.{noun}.update", 0, TemplateArgument.parse(text), APPEND)
+def test_oneadmins_factor_from_an_earlier_release_can_only_be_removed(zone):
+    def append(text):
+        zone(ONEADMIN, "one.user.update", 0, TemplateArgument.parse(text), APPEND)
 
-    append("user", f"FIREEDGE=[{SECRET}]")
-    append("group", "REQUIRE_SECOND_FACTOR=YES")
-    append("user", "FIREEDGE=[SCHEME=dark]")
-    for text in ('FIREEDGE=[TWO_FACTOR_AUTH_SECRET=""]', f"SUNSTONE=[{SECRET}AA]"):
-        with pytest.raises(Failure, match="web console"):
-            append("user", text)
-    append("group", "REQUIRE_SECOND_FACTOR=NO")
+    with zone.draft() as draft:
+        draft.edit(User, 0).template = Template.parse(f"FIREEDGE=[{SECRET}]")
+    append("FIREEDGE=[SCHEME=dark]")
+    with pytest.raises(Failure, match="cannot have a second factor"):
+        append(f"SUNSTONE=[{SECRET}AA]")
     with pytest.raises(Failure, match="web console"):
         zone(ONEADMIN, "one.user.resetfactor", 0)
     zone(replace(ONEADMIN, via="console"), "one.user.resetfactor", 0)

@@ -48,7 +48,9 @@ class Console:
         report: Callable[[], Json],
         problems: ProblemIndex | None = None,
     ) -> None:
-        """Build the console, and add its routes to ``server`` unless oned.conf disables it.
+        """Build the console, and add its routes to ``server``.
+
+        If oned.conf disables it, only a login is served: ``oneuser token-create --code`` needs it.
 
         ``feed`` delivers row changes, and ``report`` returns this server's status.
         """
@@ -73,9 +75,9 @@ class Console:
             self._sign_on = sign_on = SignOn(api, oidc, self._logins, server.provider_logins)
             self._posts |= {"sign-on/begin": sign_on.begin, "sign-on/finish": sign_on.finish}
         self._is_stopping = False
+        server.add_route(PATH, self._answer if settings.enabled else self._answer_only_logins)
         if settings.enabled:
             server.add_route("/", self._answer)
-            server.add_route(PATH, self._answer)
             server.peer_calls.serve(peers.READ_VIEW, self._read_for_peer)
 
     def stop(self) -> None:
@@ -87,6 +89,12 @@ class Console:
             self._sign_on.stop()
         self._shared.survey.stop()
         self._shared.cache.clear()
+
+    async def _answer_only_logins(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Serve the two steps of a login, and respond to all else with 404."""
+        if request.method == "POST" and request.path in {f"{PATH}/session", f"{PATH}/session/code"}:
+            return await self._answer(request)
+        return Refusal(404, "The console is turned off").response
 
     async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
         """Serve a console request, and turn expected errors into JSON error responses."""

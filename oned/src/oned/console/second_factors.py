@@ -14,6 +14,7 @@ from oned.api.logins.tickets import Holder, Proof, Ticket
 from oned.api.server import Internals
 from oned.console.viewer import Viewer, catch_up
 from oned.console.views.base import Json
+from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import second_factors as factors
 from oned.model.accounts.users import NEVER
 from oned.model.calls.failures import Code, Failure
@@ -50,7 +51,8 @@ class SecondFactors:
 
         Raises:
             Refusal: the user has a kind of factor that the console cannot check. This is audited.
-                Also if this server cannot decrypt the factor, or an expiring token would enrol one.
+                Also if this server cannot decrypt the factor, or oneadmin or an expiring token
+                would enrol one.
         """
         services = self._services
         user = holder.user
@@ -60,6 +62,8 @@ class SecondFactors:
                 raise Refusal.of(LacksKey())
             self._record(holder, address, "UNSUPPORTED_FACTOR")
             raise Refusal(403, _UNSUPPORTED)
+        if not secret and user.oid == ONEADMIN:
+            raise Refusal(403, factors.NOT_FOR_ONEADMIN)
         is_expiring = holder.token is not None and holder.token.expires != NEVER
         if not secret and is_expiring:
             raise Refusal(403, "To set up a second factor, log in without a token")

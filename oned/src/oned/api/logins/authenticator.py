@@ -44,7 +44,7 @@ from oned.base.clock_and_rng import Sources
 from oned.base.errors import StorageError
 from oned.fitness.clocks import JUMP_SECONDS
 from oned.model.access.callers import ONEADMIN, Caller
-from oned.model.accounts import second_factors, users
+from oned.model.accounts import users
 from oned.model.accounts.users import User
 from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure, FailureKind
 from oned.model.tables.entry import Reader
@@ -68,7 +68,7 @@ class _Session:
     expires: float
     version: int
     address: str
-    is_single_factor: bool
+    accepted: Accepted
 
 
 class NoUsers(StorageError):
@@ -88,13 +88,14 @@ class LacksKey(Failure):
 
 
 class NeedsToken(Failure):
-    """The secret is right, but one of the user's groups requires a second factor."""
+    """The secret is right, but the user has a second factor, or a group requires one."""
 
     def __init__(self, caller: Caller) -> None:
         super().__init__(
             Code.AUTHENTICATION,
-            f"{UNAUTHENTICATED} Your group requires a second factor: create a new token in the web"
-            " console, and use it instead of the password",
+            f"{UNAUTHENTICATED} This account needs a second factor, so use a new token instead of"
+            " the password. Create it in the web console, or with"
+            " 'oneuser token-create --code CODE'",
         )
         self.caller = caller
 
@@ -199,12 +200,12 @@ class Authenticator:
             NeedsToken: the user needs a second factor.
         """
         caller = build_caller(accepted, reader, address, "api", self._default_umask)
-        if accepted.is_single_factor and second_factors.needs_token(reader, accepted.user):
+        if accepted.lacks_factor(reader):
             raise NeedsToken(caller)
         if self._expiration > 0:
             expires = min(self._latest + self._expiration, accepted.expires)
             self._sessions[self._hash(session)] = _Session(
-                caller, tuple(names), expires, version, address, accepted.is_single_factor
+                caller, tuple(names), expires, version, address, accepted
             )
             if len(self._sessions) > SESSIONS_MAX:
                 self._sessions.popitem(last=False)
@@ -335,7 +336,7 @@ class Authenticator:
         if version != session.version:
             if any(self._users.get(user.name, reader) is not user for user in session.users):
                 return False
-            if session.is_single_factor and second_factors.needs_token(reader, session.users[0]):
+            if session.accepted.lacks_factor(reader):
                 return False
             session.version = version
         return True

@@ -39,10 +39,17 @@ class Accepted:
     service: str = ""
     is_verified: bool = False
 
-    @property
-    def is_single_factor(self) -> bool:
-        """Whether the secret is a password, or a token that a password alone could obtain."""
-        return not (self.service or self.is_verified)
+    def lacks_factor(self, reader: Reader) -> bool:
+        """Return True if the API must refuse this login, because of a second factor.
+
+        A password is refused if the user has or needs a factor. A token is refused only if a group
+        has begun to require one since it was made, so a user who enrols keeps their scripts going.
+        """
+        if self.service or self.is_verified:
+            return False
+        if self.token:
+            return second_factors.is_required(reader, self.user)
+        return second_factors.needs_token(reader, self.user)
 
 
 class UserCache:

@@ -72,7 +72,7 @@ def _check_user(space: Workspace, user: User) -> None:
             f"Run 'oneuser chauth {user.oid} {CORE_DRIVER} PASSWORD'.",
         )
     if second_factors.has_one(user) and not second_factors.secret_of(user):
-        problem = "Its only second factor is WebAuthn, so the web console refuses its logins"
+        problem = "Its only second factor is WebAuthn, so only its login tokens work"
         space.note(user, problem, f"Run 'oneuser reset-second-factor {user.oid}'.")
     if space.version < (7, 0) and user.template.get("LABELS"):
         problem = "Its LABELS keep the format of Sunstone 6, which FireEdge 7 does not show"

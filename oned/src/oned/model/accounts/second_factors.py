@@ -1,8 +1,12 @@
 """Second factors: who has one, who needs one, and which codes are right.
 
 A factor is a TOTP secret (RFC 6238). The console keeps its own in the user's row, where no client
-sees it; Sunstone keeps one in the user's template. The console's comes first, since a password may
-be enough to write the template.
+sees it; Sunstone keeps one in the user's template. The console's comes first, since a token is
+enough to write the template.
+
+With either, the API refuses the user's password, and takes a login token instead. The accounts of
+machines, oneadmin and serveradmin, are exempt: servers, backups and the operator cannot give a
+code. So oneadmin gets no factor, which would only seem to protect it.
 """
 
 import base64
@@ -43,7 +47,12 @@ SUNSTONE_SECRET_PATHS = (
 """Where it may hold their secrets. Sunstone's form for SSH keys copies them to the top level."""
 
 VERIFIED = "v"
-"""Begins the serial of a token that was made while its user's password could not make one."""
+"""Begins the serial of a token that was made while a group of its user required a factor."""
+
+NOT_FOR_ONEADMIN = (
+    "oneadmin cannot have a second factor, because the servers log in with its password. Create a"
+    " user for yourself in the group oneadmin, and set one up there"
+)
 
 STEP_SECONDS = 30
 DIGITS = 6
@@ -133,8 +142,14 @@ def is_required_by(group: Template) -> bool:
 
 
 def is_required(reader: Reader, user: User) -> bool:
-    """Whether one of the user's groups requires a factor."""
+    """Whether one of the user's groups requires a factor. Never true of a machine's account."""
+    if _is_machines(user):
+        return False
     return any(is_required_by(it.template) for it in Group.load_all(reader, user.groups))
+
+
+def _is_machines(user: User) -> bool:
+    return user.oid == ONEADMIN or user.name == services.NAME
 
 
 def is_asked(reader: Reader, user: User) -> bool:
@@ -145,19 +160,14 @@ def is_asked(reader: Reader, user: User) -> bool:
 
 
 def needs_token(reader: Reader, user: User) -> bool:
-    """Return True if this user must log in to the API with a token, because of a second factor.
-
-    That is so if one of the user's groups requires a factor. The users oneadmin and serveradmin are
-    exempt. The API then refuses the password, and any token that the password alone could have
-    obtained.
-    """
-    return user.oid != ONEADMIN and user.name != services.NAME and is_required(reader, user)
+    """Return True if the API refuses this user's password, because of a second factor."""
+    return not _is_machines(user) and is_asked(reader, user)
 
 
 def is_verified(token: LoginToken) -> bool:
     """Return True if the login token is marked as satisfying a required second factor.
 
-    A token gets the mark if, when it was issued, its user's password alone could not obtain a
-    token.
+    A token gets the mark if a factor was required when it was issued. While one is required, the
+    API refuses tokens without the mark, since the password alone may have obtained them.
     """
     return token.serial.startswith(VERIFIED)

@@ -125,7 +125,7 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     for known in user.tokens:
         if (known.token, known.egid) == (token, egid) and known.is_valid(now):
             serial = known.serial  # Logins with this token stay valid.
-    if second_factors.needs_token(call.reader, user) and serial == fresh:
+    if second_factors.is_required(call.reader, user) and serial == fresh:
         serial = second_factors.VERIFIED + serial
     new = LoginToken(token, expires, egid, serial)
     # While the clock is not trusted, expired tokens are deleted only to make room.

@@ -115,19 +115,13 @@ def register(registry: Registry) -> None:
     )
 
 
-def check_own_change(call: Call, user: User, new: Template) -> None:
-    """Refuse a user's change of their own factors in Sunstone's vectors, if the session is weak.
-
-    That is one from an expiring token, or an API call of oneadmin while it needs its factor. Other
-    users who need a factor cannot reach the API with their password alone.
-    """
-    caller = call.caller
-    if caller.uid != user.oid or _sunstones(new) == _sunstones(user.template):
+def check_change(call: Call, user: User, new: Template) -> None:
+    """Refuse a new factor of oneadmin in Sunstone's vectors, or an expiring token's own change."""
+    if (after := _sunstones(new)) == _sunstones(user.template):
         return
     credential_rules.require_lasting_session(call, user.oid, "second factor")
-    is_api_of_oneadmin = user.oid == ONEADMIN and not caller.service and caller.via != "console"
-    if is_api_of_oneadmin and factors.has_one(user) and factors.is_required(call.reader, user):
-        raise unauthorized(caller.uid, _use_console(caller.uid))
+    if user.oid == ONEADMIN and any(after):
+        raise action_error(factors.NOT_FOR_ONEADMIN)
 
 
 def _sunstones(template: Template) -> list[list[str]]:
@@ -139,7 +133,7 @@ def _sunstones(template: Template) -> list[list[str]]:
 def _own(call: Call) -> User:
     """Return the calling user. Refuse a call that does not come from the web console.
 
-    Otherwise somebody who has only the password could bypass the console's login through the API.
+    Otherwise somebody who has only a token could bypass the console's login through the API.
     """
     if call.caller.via != "console":
         raise unauthorized(call.caller.uid, "Only the web console may call this")
@@ -149,10 +143,12 @@ def _own(call: Call) -> User:
 def _enroll(call: Call, secret: str, digests: str) -> int:
     """Store the caller's TOTP secret and recovery code digests, and return the caller's ID.
 
-    Repeating the call changes nothing. Refuses if the user has another second factor.
+    Repeating the call changes nothing. Refuses oneadmin, and a user who has another second factor.
     """
     user = call.load_authorized(User, _own(call).oid, Right.MANAGE)
     credential_rules.require_lasting_session(call, user.oid, "second factor")
+    if user.oid == ONEADMIN:
+        raise action_error(factors.NOT_FOR_ONEADMIN)
     if not (_SECRET.fullmatch(secret) and _DIGESTS.fullmatch(digests)):
         raise wrong_parameter("The secret or the recovery codes are malformed")
     if user.factor.secret != secret:
@@ -234,7 +230,7 @@ def _reset(call: Call, oid: int) -> int:
     """Remove a user's second factors, including Sunstone's, and return ``oid``.
 
     If there was one, the user's console logins end. Users can reset their own only in the console,
-    which has asked for a code. This includes oneadmin, whose password the API always accepts.
+    which has asked for a code. This includes oneadmin, which may have one from an earlier release.
     """
     is_own = oid == call.caller.uid
     if is_own and call.caller.via != "console":

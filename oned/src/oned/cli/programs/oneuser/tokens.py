@@ -21,6 +21,7 @@ from oned.cli.confirmation import agrees, confirm_option
 from oned.cli.terminal import ask_password, echo, read_stdin
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import GROUP, USER, CommandError
+lazy from oned.cli.programs.oneuser.second_factor import log_in_with_code
 lazy from oned.cli.toolkit.session import Session
 
 SELF = -1
@@ -64,8 +65,12 @@ def _create_and_save_token(
     group: str | None,
     confirm: bool,
     from_pipe: bool,
+    code: str | None,
 ) -> None:
     caller = _as(session, username, from_pipe=from_pipe)
+    if code is not None:
+        client = log_in_with_code(caller.client, code)
+        caller = Session(lambda: client, verbose=session.verbose)
     name = username or _own(caller).findtext("NAME") or ""
     egid = caller.identify(GROUP, group) if group else NO_EGID
     token = caller.call("one.user.login", name, "", seconds, egid)
@@ -86,6 +91,9 @@ def _creating(name: str) -> ResourceCommand:
     decorators: tuple[Any, ...] = (
         connected,
         _stdin_password,
+        click.option(
+            "--code", metavar="code", help="Your second factor's code, or a recovery code"
+        ),
         confirm_option("Overwrite one_auth without being asked", "--force"),
         click.option("--group", metavar="id|name", help="Group that the token is restricted to"),
         click.option(
@@ -105,6 +113,7 @@ def _creating(name: str) -> ResourceCommand:
             It is a password: mind who sees it. With a name, that user's password is asked for:
                 oneuser token-create --time 3600
                 oneuser token-create ann --group web
+                oneuser token-create ann --code 123456
             """,
         ),
     )

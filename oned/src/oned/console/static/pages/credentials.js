@@ -58,8 +58,9 @@ async function enroll() {
 export function factorCard(user, isOwn) {
   const { has_one, is_required, recovery_codes } = user.second_factor;
   const left = recovery_codes === null ? "It was set up in Sunstone." : `Unused recovery codes: ${recovery_codes}.`;
+  const api = user.id === 0 ? "The API accepts oneadmin's password without it." : "The API takes only tokens.";
   return card("Second factor",
-    h("p.muted", has_one ? `The console asks for it at each login. ${left}` : "None.", is_required && " A group requires one."),
+    h("p.muted", has_one ? `The console asks for it at each login. ${api} ${left}` : "None.", is_required && " A group requires one."),
     h("div.buttons",
       has_one && (isOwn || user.may_manage) && buttonFor(user)("Reset second factor", "user-factor-reset", { style: "small" }),
       !has_one && isOwn && h("button.small", { type: "button", onclick: enroll }, "Set up a second factor")));
