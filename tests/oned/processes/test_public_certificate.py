@@ -142,7 +142,7 @@ def test_the_life_of_a_public_certificate(zone, tmp_path, monkeypatch):
     zone.wait_for(renewed)
     wait_until(lambda: "No data migration" in zone.onezone("migrations")[1], "encrypted again", 90)
     zone.down()
-    row = dict(zone.tables("server-0")["system_attributes"])["ONED_PUBLIC_CERTIFICATE"]
+    row = dict(zone.tables("server-0")["system_attributes"])["PUBLIC_CERTIFICATE"]
     assert AttributeCipher("2" * 32).open(json.loads(row)["sealed_key"])
     zone.up()
     assert set(zone.presents(NAME)) == {renewed.fingerprint}

@@ -42,7 +42,7 @@ class PublicCertificate(msgspec.Struct, frozen=True, kw_only=True):
         return name in self.names or f"*.{name.partition('.')[2]}" in self.names
 
 
-ROW = JsonRows("ONED_PUBLIC_CERTIFICATE", PublicCertificate)
+ROW = JsonRows("PUBLIC_CERTIFICATE", PublicCertificate)
 
 
 def hosts_of(members: Iterable[Member]) -> set[str]:
