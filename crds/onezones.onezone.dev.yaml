@@ -519,6 +519,19 @@ spec:
                         - Issuer
                         - ClusterIssuer
                         type: string
+                  publicSecretRef:
+                    description: Secret with tls.crt and tls.key of an additional certificate, such as
+                      one from Let's Encrypt. Servers present it for its DNS names, and take up each renewal
+                      without a restart.
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
                   dnsNames:
                     description: DNS names in clients' URLs, in addition to those of the Services and
                       servers.
@@ -4559,7 +4572,7 @@ spec:
                   properties:
                     name:
                       description: authority (the CA), peers (the server certificate that expires first),
-                        or api.
+                        api, or public.
                       maxLength: 64
                       type: string
                     notAfter:

@@ -104,10 +104,10 @@ reasons:
     do: Nothing.
   ApiCertificateMissing:
     means: There is no usable certificate for HTTPS; the message says why.
-    do: 'Create the Secret that `tls.secretRef` names, or check cert-manager: [TLS](../how-to/own-certificate.md#on-kubernetes).'
+    do: 'Create the Secret that `tls.secretRef` names, or check cert-manager: [TLS](certificates.md#replace-the-servers-own-certificate).'
   ApiCertificateUnusable:
     means: The zone stays on HTTP, because the certificate is not valid now or does not name every server.
-    do: 'Replace the certificate: [TLS](../how-to/own-certificate.md#on-kubernetes).'
+    do: 'Replace the certificate: [TLS](certificates.md#replace-the-servers-own-certificate).'
   ArchiveFailing:
     means: The leader cannot read or write `spec.archive`.
     do: See [OneZoneArchiveFailing](../runbooks/OneZoneArchiveFailing.md).
@@ -393,6 +393,12 @@ reasons:
   ProtocolsSwitching:
     means: A zone of 0.7 moves to HTTPS. Its level is held until the servers take both protocols, and the operator's clients have moved.
     do: 'Nothing, unless the message says so: [Upgrade](../how-to/upgrade.md).'
+  PublicCertificatePending:
+    means: The zone stores a public certificate only from level 9 on, and gets its key only over HTTPS.
+    do: Finish the upgrade, and release the level if it is held.
+  PublicCertificateUnusable:
+    means: The Secret of `tls.publicSecretRef` is missing, invalid or expired. The zone keeps the certificate that it has.
+    do: 'Correct the Secret, or check cert-manager: [your own certificate](../how-to/own-certificate.md#on-kubernetes).'
   RecoveryKeyInCluster:
     means: The key that opens the zone's backups is still in its Secret, and would be lost with the cluster.
     do: Run `kubectl onezone take-key ZONE FILE`, and keep the file elsewhere.
@@ -560,6 +566,7 @@ events:
   RecoveryKeyCreated: The operator has created the zone's recovery key.
   RecoveryKeyInCluster: The recovery key waits for `kubectl onezone take-key`.
   RecoveryKeyTaken: The recovery key has left the cluster.
+  PublicCertificateChanged: The zone has got a public certificate, or it was removed.
   SealingKeyMissing: The Secret with the sealing key is gone.
   LevelHoldChanged: The zone's level is held, or released.
   SecretRestored: A Secret with keys was deleted, and the operator has restored it.

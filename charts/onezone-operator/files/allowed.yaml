@@ -55,6 +55,9 @@ OneZone:
   - keys: [spec, tls, secretRef, name]
     list: secrets
     form: text
+  - keys: [spec, tls, publicSecretRef, name]
+    list: secrets
+    form: text
   - keys: [spec, tls, issuerRef]
     list: issuers
     form: issuer

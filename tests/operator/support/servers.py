@@ -10,11 +10,15 @@ from typing import Any
 
 from oned.fitness import choice
 from oned.fitness.impairments import Finding, cause
+from oned.model.calls.failures import Failure
+from oned.model.pools.encryption import AttributeCipher
+from oned.resources.zone.certificate import reading
 from onezone_operator import naming
 from onezone_operator.errors import ZoneFailure, ZoneRefused, ZoneUnreachable
 from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import (
     Member,
+    PublicCertificate,
     ReportedCertificate,
     ReportedFederation,
     ReportedLevel,
@@ -83,6 +87,7 @@ class Servers(Cluster):
     """Ticks for which servers of 0.8 or later keep a zone below ``FLOOR`` closed."""
     data_migrations: tuple[str, ...] = ()
     is_level_held: bool = False
+    public_certificate: PublicCertificate | None = None
     protection: str = "protected"
     zone_id: int = 0
     """100 once the zone has joined a federation."""
@@ -442,6 +447,22 @@ class Servers(Cluster):
         self.kept = {}
         self._end()
 
+    async def set_public_certificate(
+        self, address: ApiAddress, session: str, *, pair: tuple[str, str] | None
+    ) -> None:
+        self._begin("set the public certificate", writes=True)
+        self._check_call(address, session)
+        if self.is_standby or self.level <= FLOOR or address.authority is None:
+            raise ViolationError("a zone got a public certificate before it can, or over HTTP")
+        try:
+            stored = pair and reading.read(*pair, AttributeCipher("k" * 32), self.now)
+        except Failure as failure:
+            raise ZoneRefused(failure.text) from None
+        self.public_certificate = stored and PublicCertificate(
+            frozenset(stored.fingerprints), datetime.fromisoformat(stored.not_after)
+        )
+        self._end()
+
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         self._begin(f"hold the level: {held}", writes=True)
         self._check_call(address, session)
@@ -611,6 +632,7 @@ class Servers(Cluster):
             version=str(self._version(name) or ""),
             closed="the zone is converted" if knows and self._is_closed(name) else "",
             credentials=self.protection,
+            public_certificate=self.public_certificate,
             fitness=reported(self.overview(name)),
             zone_id=self.zone_id,
             federation=self.place,

@@ -21,7 +21,7 @@ _KUBERNETES = {
     "archive": "Repair spec.archive.storage. The leader's log has the error.",
     "audit_off": "Remove spec.audit.enabled.",
     "authority": "The operator rotates the zone's CA once all servers are healthy. For a CA of your"
-    f" own, see {cite('own-certificate')}.",
+    f" own, see {cite('certificates#change-the-ca-of-cert-manager')}.",
     "backup": f"Run 'kubectl describe onezone {_ZONE}', and repair what the condition BackupReady"
     f" names. Then run 'kubectl onezone backup {_ZONE}'.",
     "certificate": f"See the condition CertificatesReady, and {cite('renew-certificates')}.",

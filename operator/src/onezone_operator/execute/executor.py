@@ -21,10 +21,13 @@ from onezone_operator.kube.apply import (
     delete_pod,
     fence_pod,
     protect_object,
+    read_secret,
+    secret_data,
     write_route,
     write_task_status,
 )
 from onezone_operator.kube.backups import create_object, write_backup_status
+from onezone_operator.kube.certificates import public_pair
 from onezone_operator.kube.companions import write_keys
 from onezone_operator.kube.configuration import write_config_secret
 from onezone_operator.kube.copies import write_copy_mark
@@ -40,6 +43,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.placement import read_placement
 from onezone_operator.reconcile.copies import MarkCopy
 from onezone_operator.reconcile.objects.patches import PatchObject
+from onezone_operator.reconcile.public_certificate import SetPublicCertificate
 from onezone_operator.reconcile.sealing_steps import BundleStep
 from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
@@ -334,6 +338,17 @@ class Executor:
         """Tell the leader whether scheduled backups are failing, and when the next is overdue."""
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.report_backup(address, session, report=step.report)
+
+    @_do.register
+    async def _set_public_certificate(self, step: SetPublicCertificate) -> None:
+        """Give the leader the certificate and key in the step's Secret, or have it remove them."""
+        pair = None
+        if step.secret is not None:
+            if (secret := await read_secret(self.kube, self.zone, step.secret)) is None:
+                raise FactsChanged(f"Secret {step.secret} is gone")
+            pair = public_pair(secret_data(secret))
+        address, session, _ = await self._confirm_leader(step.leader)
+        await self.zone_api.set_public_certificate(address, session, pair=pair)
 
     @_do.register
     async def _hold_level(self, step: HoldLevel) -> None:

@@ -1,5 +1,6 @@
 """Parses Secrets with certificates into facts, which never contain a key."""
 
+import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
 
@@ -20,6 +21,7 @@ from onezone_operator.models.observed import (
     ObservedApiCertificate,
     ObservedAuthority,
     ObservedPeers,
+    PublicCertificate,
 )
 
 
@@ -94,6 +96,34 @@ def parse_api_certificate(
     )
 
 
+def parse_public_certificate(name: str, values: Mapping[str, bytes] | None) -> PublicCertificate:
+    """Parse the public certificate in Secret ``name``, or say why it is unusable.
+
+    ``values`` is None if that Secret does not exist. The zone validates the rest.
+    """
+    if values is None:
+        return PublicCertificate(problem=f"there is no Secret {name}")
+    chain, key = public_pair(values)
+    try:
+        certificates = x509.load_pem_x509_certificates(chain.encode())
+    except ValueError, x509.InvalidVersion:
+        return PublicCertificate(problem=f"Secret {name} has no PEM certificate in tls.crt")
+    leaf = next((each for each in certificates if _fits(each, key.encode())), None)
+    if leaf is None:
+        return PublicCertificate(problem=f"Secret {name} lacks its unencrypted key in tls.key")
+    digests = frozenset(each.fingerprint(hashes.SHA256()).hex() for each in certificates)
+    return PublicCertificate(digests, leaf.not_valid_after_utc)
+
+
+def public_pair(values: Mapping[str, bytes]) -> tuple[str, str]:
+    """Return the chain and the key in a Secret's ``values``, with only what PEM may contain."""
+    chain, key = (
+        re.sub(rb"[^\n -~]", b"", values.get(name, b"")).decode()
+        for name in (naming.TLS_CERTIFICATE_KEY, naming.TLS_PRIVATE_KEY)
+    )
+    return chain, key
+
+
 def _certificate(pem: bytes | None) -> x509.Certificate | None:
     """Parse the first certificate in PEM data. Return None if it is missing or invalid."""
     try:
@@ -110,10 +140,11 @@ def _first(pem: bytes | None) -> str | None:
 def _fits(certificate: x509.Certificate, key: bytes) -> bool:
     """Return True if ``key`` is the certificate's private key, as unencrypted PEM."""
     try:
-        private = serialization.load_pem_private_key(key, password=None)
+        # Only its public part is used, and checking an RSA key would delay every reconciliation.
+        private = serialization.load_pem_private_key(key, None, unsafe_skip_rsa_key_validation=True)
+        return private.public_key() == certificate.public_key()
     except ValueError, TypeError, UnsupportedAlgorithm:
         return False
-    return private.public_key() == certificate.public_key()
 
 
 def _is_issued_by(certificate: x509.Certificate, authority: bytes | None) -> bool:

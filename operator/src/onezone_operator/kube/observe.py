@@ -27,6 +27,7 @@ from onezone_operator.kube.certificates import (
     parse_api_certificate,
     parse_authority,
     parse_peers,
+    parse_public_certificate,
 )
 from onezone_operator.kube.companions import read_companion_objects
 from onezone_operator.kube.configuration import observe_config
@@ -47,6 +48,7 @@ from onezone_operator.models.observed import (
     ObservedStatefulSet,
     ObservedVolume,
     ObservedZone,
+    PublicCertificate,
 )
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
@@ -164,6 +166,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         missing_reference=await find_missing_reference(kube, zone),
         lacks_cert_manager=lacks_crd,
         config=await observe_config(kube, zone),
+        public_certificate=await _public_certificate(kube, zone),
         token=await observe_token(kube, zone),
         label_patches=await observe_label_patches(kube, zone, volumes),
         unprotected=_unprotected(zone, objects, volumes),
@@ -241,6 +244,14 @@ async def _certificate(kube: KubeApi, zone: OneZone) -> tuple[Manifest | None, b
         return {"kind": key[0], **await kube.get(key[0], zone.namespace, key[1])}, False
     except NotFound as error:
         return None, isinstance(error, KindUnknown)
+
+
+async def _public_certificate(kube: KubeApi, zone: OneZone) -> PublicCertificate | None:
+    """Read the Secret of ``spec.tls.publicSecretRef``. Return None without that field."""
+    if (reference := zone.spec.tls.public_secret_ref) is None:
+        return None
+    secret = await read_secret(kube, zone, reference.name)
+    return parse_public_certificate(reference.name, None if secret is None else secret_data(secret))
 
 
 async def _tasks(kube: KubeApi, zone: OneZone) -> tuple[OneZoneTask, ...]:

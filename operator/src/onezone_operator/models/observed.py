@@ -75,6 +75,22 @@ class ReportedLevel:
 
 
 @dataclass(frozen=True, slots=True)
+class PublicCertificate:
+    """The public certificate, as its Secret has it or a server reports it.
+
+    Attributes:
+        fingerprints: of the certificate and its chain.
+        problem: why the Secret is unusable; the other fields are then empty.
+        is_refused: the server cannot decrypt or load it.
+    """
+
+    fingerprints: frozenset[str] = frozenset()
+    not_after: datetime | None = None
+    problem: str = ""
+    is_refused: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class ReportedArchive:
     """Where the zone's current history starts in its archive; unknown until the first base."""
 
@@ -226,6 +242,7 @@ class ServerReport:
     """None from a server that does not serve."""
     credentials: str = field(default="", kw_only=True)
     """"plain", "converting" or "protected"; empty if the server does not serve."""
+    public_certificate: PublicCertificate | None = field(default=None, kw_only=True)
     closed: str = field(default="", kw_only=True)
     """Why the zone serves no calls while its stored data is converted; empty if it is open."""
 
@@ -415,6 +432,7 @@ class ObservedZone:
         certificates: expiry by server, for certificates that the current CA issued.
         peers: the Secret with these certificates.
         api_certificate: None if the API uses HTTP.
+        public_certificate: None without spec.tls.publicSecretRef.
         reports: by server name; a server that did not answer is absent.
         contested: objects that something else keeps changing back; left alone for a while.
         has_credentials: whether the Secret with oneadmin's credentials is usable.
@@ -486,6 +504,7 @@ class ObservedZone:
     diagnoses: dict[str | None, tuple[object, Any]] = field(
         default_factory=dict, kw_only=True, compare=False, repr=False
     )
+    public_certificate: PublicCertificate | None = field(default=None, kw_only=True)
     lacks_volume_right: bool = field(default=False, kw_only=True)
     data_migrations: tuple[str, ...] | None = field(default=(), kw_only=True)
 

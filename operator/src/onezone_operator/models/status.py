@@ -111,7 +111,7 @@ class CertificateStatus(Model):
     """A certificate of the zone."""
 
     name: Annotated[str, Field(max_length=64)]
-    """authority (the CA), peers (the server certificate that expires first), or api."""
+    """authority (the CA), peers (the server certificate that expires first), api, or public."""
     not_after: Annotated[str, Field(json_schema_extra={"format": "date-time"})]
     """When it expires."""
 

@@ -91,6 +91,10 @@ class Tls(Model):
     issuer_ref: IssuerReference | None = None
     """cert-manager's issuer of the certificate."""
 
+    public_secret_ref: SecretReference | None = None
+    """Secret with tls.crt and tls.key of an additional certificate, such as one from Let's Encrypt.
+    Servers present it for its DNS names, and take up each renewal without a restart."""
+
     dns_names: Annotated[list[HostName], Field(max_length=32, json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )

@@ -178,6 +178,7 @@ ZONE_RULES = (
     Rule("spec.outbound.proxy", "proxies"),
     _secret("spec.outbound.caSecretRef"),
     _secret("spec.tls.secretRef"),
+    _secret("spec.tls.publicSecretRef"),
     Rule("spec.tls.issuerRef", "issuers", form="issuer"),
     Rule("spec.tls.dnsNames", "certificate_names", (), "textIfOther", "spec.tls.issuerRef"),
     Rule("spec.tls.ipAddresses", "certificate_names", (), "textIfOther", "spec.tls.issuerRef"),

@@ -30,6 +30,7 @@ from onezone_operator.models.observed import (
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.plan import plan
+from onezone_operator.reconcile.public_certificate import SetPublicCertificate
 from onezone_operator.reconcile.sealing_steps import CreateRecoveryKey, WriteDeposit
 from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
@@ -281,6 +282,14 @@ def _(step: SendBackupReport, world: _World) -> ObservedZone:
     """Return the facts in which the leader reports ``step.report`` as the state of the backups."""
     report = replace(world.observed.reports[step.leader], backup=step.report)
     return replace(world.observed, reports={**world.observed.reports, step.leader: report})
+
+
+@_after.register
+def _(step: SetPublicCertificate, world: _World) -> ObservedZone:
+    """Return the facts in which the leader has the Secret's public certificate, or none."""
+    observed = world.observed
+    report = replace(observed.reports[step.leader], public_certificate=observed.public_certificate)
+    return replace(observed, reports={**observed.reports, step.leader: report})
 
 
 @_after.register

@@ -13,6 +13,7 @@ from onezone_operator.reconcile import (
     keys,
     losses,
     protocols,
+    public_certificate,
     recovery_key,
     refusals,
     results,
@@ -145,6 +146,9 @@ _REST = (
     _never_blocking(unsealing.plan_after_bundle, "Finish the restore of a sealed backup"),
     _never_blocking(backups.plan_deposit, "Encrypt the spec and Secrets for sealed backups", _KEYS),
     _never_blocking(patches.plan_labels, "Apply `spec.labels` to Secrets and PVCs"),
+    _never_blocking(
+        public_certificate.plan_public_certificate, "Set or remove the public certificate", _QUORUM
+    ),
     _never_blocking(refusals.plan_first_refusal, "Report a step that was skipped", _IDLE),
     _never_blocking(
         protocols.plan_switch_wait, "Report what the move to HTTPS awaits", (Need.AWAKE, *_IDLE)

@@ -166,6 +166,13 @@ class ZoneClient:
             address, "one.zone.reportbackup", session, address.zone_id, deadline, report.has_failed
         )
 
+    async def set_public_certificate(
+        self, address: ApiAddress, session: str, *, pair: tuple[str, str] | None
+    ) -> None:
+        """Store a chain and its key as the public certificate, or remove it. Idempotent."""
+        method = "one.zone.setcertificate" if pair else "one.zone.delcertificate"
+        await self._call(address, method, session, address.zone_id, *(pair or ()))
+
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         """Stop the zone level (the version of stored formats) from rising, or allow it again."""
         await self._call(address, "one.zone.holdlevel", session, address.zone_id, held)

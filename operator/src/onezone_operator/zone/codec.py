@@ -14,6 +14,7 @@ from onezone_operator.models.observed import (
     Fitness,
     Impairment,
     Member,
+    PublicCertificate,
     ReportedArchive,
     ReportedCertificate,
     ReportedFederation,
@@ -157,6 +158,7 @@ def parse_report(data: Any) -> ServerReport:
             problems=_parse_problems(data.get("problems") or ()),
             backup=_parse_backup(data["backup"]) if data.get("backup") else None,
             credentials=_text(data.get("credentials") or ""),
+            public_certificate=_parse_public(data.get("public_certificate")),
             closed=_text(data.get("closed") or ""),
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
@@ -178,6 +180,16 @@ def _parse_problems(data: Any) -> tuple[ProblemStatus, ...]:
             failover=_typed(entry["failover"], bool),
         )
         for entry in data
+    )
+
+
+def _parse_public(data: Any) -> PublicCertificate | None:
+    if not data:
+        return None
+    return PublicCertificate(
+        frozenset(_typed(each, str) for each in data["fingerprints"]),
+        datetime.fromisoformat(data["not_after"]),
+        is_refused=_typed(data["refused"], bool),
     )
 
 

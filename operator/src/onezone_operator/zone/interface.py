@@ -94,6 +94,12 @@ class ZoneApi(Protocol):
         """Tell the zone whether backups are failing, and when the next is overdue. Idempotent."""
         ...
 
+    async def set_public_certificate(
+        self, address: ApiAddress, session: str, *, pair: tuple[str, str] | None
+    ) -> None:
+        """Store a chain and its key as the public certificate, or remove it. Idempotent."""
+        ...
+
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         """Stop the zone level (the version of stored formats) from rising, or allow it again."""
         ...

@@ -18,6 +18,7 @@ from onezone_operator.reconcile.diagnosis import describe_closed_copy, explain
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
+from onezone_operator.reconcile.public_certificate import UNUSABLE, find_public_trouble
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.recovery_key import judge_recovery_key
 from onezone_operator.reconcile.refusals import judge_admission
@@ -283,6 +284,8 @@ def _certificates_ready(observed: ObservedZone, now: datetime) -> Verdict:
     trouble = certificate_trouble(observed, now)
     if trouble is not None:
         return Verdict("False", *trouble)
+    if message := find_public_trouble(observed, now):
+        return Verdict("False", UNUSABLE, message)
     return Verdict("True", "AllValid", "No certificate expires soon")
 
 

@@ -28,6 +28,7 @@ from onezone_operator.reconcile.objects.certificates import certificate_ends
 from onezone_operator.reconcile.objects.companions import build_companions_status
 from onezone_operator.reconcile.objects.console import build_console_status
 from onezone_operator.reconcile.protocols import choose_stage
+from onezone_operator.reconcile.public_certificate import build_public_status
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, Health, diagnose
 from onezone_operator.reconcile.recovery_key import key_state
 from onezone_operator.reconcile.reporting.attention import choose_attention, describe_stall
@@ -104,7 +105,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         backup=build_backup_status(zone, observed, now),
         standby=build_standby_status(diagnosis),
         import_=build_import_status(zone, observed),
-        certificates=certificate_ends(observed),
+        certificates=certificate_ends(observed) + build_public_status(zone, observed, diagnosis),
         conditions=as_conditions(verdicts, zone.status.conditions, zone.metadata.generation, now),
     )
     derived = {
