@@ -175,12 +175,16 @@ def test_the_leaders_view_counts(zone, run):
 
 
 def test_servers_that_only_their_peers_reach_are_judged_by_them(zone, run):
+    """So it is through the LoadBalancer of a zone on Kubernetes."""
     *_, asked = zone(FIT, FIT, FIT)
     asked.answers["one.zone.info"] = zone_xml(asked.endpoint, [NOWHERE] * 3)
-    result = run(onezone, "check")
-    assert result.code == 0
-    assert [line.split()[4] for line in result.err.splitlines()] == ["server-0", "server-1"]
-    assert run(onezone, "check", "--strict").code == 1
+    result = run(onezone, "check", "--all", "--strict")
+    assert (result.code, result.err) == (0, "")
+
+    *_, asked = zone(DIFFERS, STALLED, FIT)
+    asked.answers["one.zone.info"] = zone_xml(asked.endpoint, [NOWHERE] * 3)
+    result = run(onezone, "check", "--all", "--strict", "-j")
+    assert (result.code, names(result)) == (1, "settings writes_stalled")
 
 
 def test_another_zone_of_the_federation_is_asked_at_its_endpoint(zone, run):

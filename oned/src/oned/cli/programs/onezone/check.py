@@ -17,7 +17,7 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError, document_options
 from oned.cli.toolkit.session import Session
 from oned.fitness.impairments import DATABASE
-from oned.fitness.overview import Overview, State
+from oned.fitness.overview import Overview
 from oned.fitness.problems import Concern
 from oned.model.calls.failures import Code, FailureKind
 lazy from oned.cli.toolkit.documents import print_document
@@ -29,16 +29,15 @@ _NOT_ABOUT_A_FAILOVER = (
     'A problem that is "not about a failover" does not keep another server from taking over. It'
     " changes the exit code only with --all."
 )
-_LISTS = ("SERVERS/SERVER", "FINDING", "SKIPPED/TEXT")
+_LISTS = ("SERVERS/SERVER", "FINDING")
 
 
 @dataclass(frozen=True, slots=True)
 class _Result:
-    """The servers' states, the findings, and in ``skipped`` what could not be checked."""
+    """The servers' states, and the findings."""
 
     zone: Overview
     concerns: list[Concern]
-    skipped: list[str]
 
     @property
     def problems(self) -> int:
@@ -52,7 +51,7 @@ class _Result:
 
 @click.command("check", cls=ResourceCommand)
 @argument("zoneid", required=False)
-@click.option("--strict", is_flag=True, help="Also exit with 1 for a notice or an unchecked server")
+@click.option("--strict", is_flag=True, help="Also exit with 1 for a notice")
 @click.option(
     "--all",
     "counts_all",
@@ -66,7 +65,7 @@ def check(
 ) -> None:
     """Check the zone's health: list its current problems, and how to fix each.
 
-    It changes nothing, and needs no leader. What could not be checked goes to standard error.
+    It changes nothing, and needs no leader. It is enough to reach one server.
     The exit code is 1 if a problem concerns the next failover, 255 if the zone could not be
     checked, and else 0. With --all, other problems count too, such as an overdue backup or a full
     network. Notices, such as differing settings or a zone of one server, are no problems.
@@ -82,7 +81,7 @@ def check(
         if result.problems > result.of_failover().problems:
             echo(_NOT_ABOUT_A_FAILOVER, err=True)
     counted = result if counts_all else result.of_failover()
-    if counted.problems or (strict and (counted.concerns or result.skipped)):
+    if counted.problems or (strict and counted.concerns):
         raise click.exceptions.Exit(EXIT_PROBLEMS)
 
 
@@ -124,7 +123,11 @@ def _zone_id(session: Session) -> int:
 
 
 def _examine(session: Session, zone: etree._Element) -> _Result:
-    """Query all of the zone's servers, and merge their reports. Raise if none gives one."""
+    """Query all of the zone's servers, and merge their reports. Raise if none gives one.
+
+    Servers tell each other all their findings. So nothing is missing if this machine cannot reach
+    their own endpoints, as from outside a Kubernetes cluster.
+    """
     members = zone.findall("SERVER_POOL/SERVER")
     endpoints = [session.client.endpoint, *(member.findtext("ENDPOINT", "") for member in members)]
     first, *rest = survey.ask_all(session.client, endpoints)
@@ -133,28 +136,16 @@ def _examine(session: Session, zone: etree._Element) -> _Result:
     if not views:
         assert first.error is not None
         raise first.error
-    ids = (int(member.findtext("ID", "-1")) for member in members)
-    answers = dict(zip(ids, rest, strict=True))
-    combined = problem_list.combine(views)
-    skipped = []
-    for server in combined.servers:
-        answer = answers.get(server.id, survey.Answer())
-        if is_solo or (str(server.id) == first.status.get("SERVER_ID") and not answer.status):
-            answer = first  # its own endpoint may be in a network that we are not in
-        if answer.error and server.state is not State.UNREACHABLE:
-            skipped.append(f"what only {server.name} itself reports. {answer.error}")
-    return _Result(combined, problem_list.standing(*views), skipped)
+    return _Result(problem_list.combine(views), problem_list.standing(*views))
 
 
 def _print(result: _Result) -> None:
-    """Print each server's state and concerns, then the zone's concerns and the skipped checks."""
+    """Print each server's state and concerns, and then the zone's concerns."""
     leader = problem_list.leader_of(result.zone)
     for server in result.zone.servers:
         echo(f"{server.name}{' (leader)' if server is leader else ''}: {server.state}")
         _print_concerns(result, server.name, indent="  ")
     _print_concerns(result, "", indent="")
-    for skipped in result.skipped:
-        echo(f"Not checked: {skipped}", err=True)
 
 
 def _print_concerns(result: _Result, server: str, *, indent: str) -> None:
@@ -180,9 +171,7 @@ def _document(zone: etree._Element, result: _Result) -> etree._Element:
     root = etree.Element("ZONE_CHECK")
     _fill(root, id=zone.findtext("ID"), name=zone.findtext("NAME"), problems=result.problems)
     _fill(root, failover_problems=result.of_failover().problems)
-    servers, findings, skipped = (
-        etree.SubElement(root, tag) for tag in ("SERVERS", "FINDINGS", "SKIPPED")
-    )
+    servers, findings = (etree.SubElement(root, tag) for tag in ("SERVERS", "FINDINGS"))
     leader = problem_list.leader_of(result.zone)
     for server in result.zone.servers:
         roles = {"voter": int(server.voter), "leads": int(server is leader)}
@@ -198,8 +187,6 @@ def _document(zone: etree._Element, result: _Result) -> etree._Element:
             etree.SubElement(findings, "FINDING"),
             **asdict(concern) | {"failover": int(concern.failover)},
         )
-    for text in result.skipped:
-        _fill(skipped, text=text)
     return root
 
 
