@@ -99,11 +99,13 @@ def test_a_server_that_is_cut_off_or_stopped_displaces_no_backup(zone, tmp_path)
     script = ROOT / "packaging" / "nightly-backup"
     assert "last change is from" in run(script, **settings).stdout
     (good,) = tmp_path.glob("*.bck")
+    history = good.name.split("-", 2)[2]
+    assert history.endswith(f"-{zone.status(server)['history']}.bck")
 
     def assert_fails(reason):
         done = run(script, **settings)
         assert (done.returncode, reason in done.stderr) == (1, True), done.stderr
-        assert set(tmp_path.glob("*.bck")) == {good, tmp_path / "outdated.bck"}
+        assert set(tmp_path.glob("*.bck")) == {good, tmp_path / f"outdated-{history}"}
         assert not (home / "var" / NIGHTLY_FILE).read_text()
 
     for other in others:

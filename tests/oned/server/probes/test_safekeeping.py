@@ -89,7 +89,7 @@ def test_the_nightly_job_knows_a_network_file_system(tmp_path, source, is_copied
     """``df`` tells one by its source, which a tmpfs can have too."""
     if not can_mount():
         pytest.skip("needs a mount namespace")
-    (tmp_path / "onedb").write_text('#!/bin/sh\ntouch "$2"\n')
+    (tmp_path / "onedb").write_text('#!/bin/sh\ntouch "$2"\necho \'{"history": "ours"}\' > "$4"\n')
     (tmp_path / "onedb").chmod(0o755)
     (tmp_path / "backups").mkdir()
     script = 'mount -t tmpfs "$1" "$ONE_BACKUPS" && sh "$0"'

@@ -38,6 +38,7 @@ from oned.model.common import sealing
 from oned.model.tables import attributes, levels
 from oned.server import restoring
 from oned.storage import backup, locations
+from oned.storage.archive import local_log
 from oned.storage.export import Export
 from oned.storage.inspection import frozen_table
 from oned.storage.sealed import envelope
@@ -123,6 +124,7 @@ def write_backup(  # noqa: PLR0917 - an option each
     it: for the recovery key (see "onedb seal"), or if the zone has none, for its one_key.
     """
     started = time.monotonic()
+    history = None
     try:
         location = _once(location, destination)
         if require_deposit and (plain or server is None):
@@ -142,6 +144,7 @@ def write_backup(  # noqa: PLR0917 - an option each
                     reason = freshness.wait_until_current(config_path, seconds)
                     freshness.report(reason, is_fatal=require_current)
                 written = backup.write(Path(source), path)
+                history = _read_history(Path(source)) if report else None
                 if not plain and _seals(path, database, config_path):
                     written = sealer.seal(config_path, path, path, start=verify)
                 for warning in written.warnings:
@@ -155,8 +158,6 @@ def write_backup(  # noqa: PLR0917 - an option each
                     server, path, form, require_deposit or "", require_current=require_current
                 )
             header = written.header
-            checksum = written.checksum
-            size = written.size
             is_sealed = envelope.is_sealed(path)
             if verify and not is_sealed:
                 examine(path, Path(directory))
@@ -177,10 +178,11 @@ def write_backup(  # noqa: PLR0917 - an option each
         {
             "location": location,
             "zone_uuid": header.zone_uuid,
+            "history": history,
             "index": header.index,
             "last_change": freshness.last_change(header),
-            "size": size,
-            "sha256": checksum,
+            "size": written.size,
+            "sha256": written.checksum,
             "server": source,
             "seconds": round(time.monotonic() - started, 3),
             "verified": verify,
@@ -188,7 +190,9 @@ def write_backup(  # noqa: PLR0917 - an option each
             "completed": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
         },
     )
-    echo(f"Backup of {source} up to entry {header.index} stored in {location} ({size} bytes)")
+    echo(
+        f"Backup of {source} up to entry {header.index} stored in {location} ({written.size} bytes)"
+    )
     echo(
         f"It is sealed. Use 'onedb restore {location} --recovery-key FILE' to bring the zone back."
         " FILE is the recovery key, or if the zone has none, a copy of its one_key."
@@ -197,6 +201,12 @@ def write_backup(  # noqa: PLR0917 - an option each
     )
     echo(freshness.describe_age(header))
     return 0
+
+
+def _read_history(database: Path) -> str:
+    """Return the name of the database's zone and history, as in an archive."""
+    with local_log.opened(database) as log:
+        return str(log.name)
 
 
 def _seals(plain: Path, database: Path | None, config_path: Path) -> bool:
