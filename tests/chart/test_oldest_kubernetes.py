@@ -8,6 +8,7 @@ import yaml
 
 from lab import oldest
 from lab.operatorlab.apiserver import ApiServer
+from lab.processes import BenchmarkError
 from tools.commands import ROOT
 
 pytestmark = pytest.mark.timeout(300)
@@ -77,3 +78,40 @@ def test_an_example_is_accepted(api, path):
         namespace = f"/namespaces/{metadata.get('namespace', 'default')}" * kind["namespaced"]
         url = f"{group}{namespace}/{kind['name']}/{metadata['name']}"
         assert api.apply(url, each, dry_run=True)["metadata"]["name"] == metadata["name"]
+
+
+RESTORE = {"restore": {"backupRef": {"name": "first"}}}
+OTHER = {"restore": {"backupRef": {"name": "second"}}}
+BEGUN = {"bootstrapped": True}
+WAITING = {"plan": {"waitingFor": "BackupsKept"}}
+
+
+@pytest.mark.parametrize(
+    ("before", "status", "after", "is_accepted"),
+    [
+        (RESTORE, BEGUN, None, True),
+        (RESTORE, BEGUN, RESTORE, True),
+        (RESTORE, BEGUN, OTHER, False),
+        (RESTORE, {}, None, False),
+        (RESTORE, {"bootstrapped": False, "plan": {"waitingFor": "SeedStarting"}}, None, False),
+        (None, BEGUN, RESTORE, False),
+        (None, WAITING, RESTORE, True),
+    ],
+)
+def test_bootstrap_may_only_go_once_the_zone_has_begun(api, before, status, after, is_accepted):
+    zones = "/apis/onezone.dev/v1alpha1/namespaces/default/onezones"
+    manifest = {
+        "apiVersion": "onezone.dev/v1alpha1",
+        "kind": "OneZone",
+        "metadata": {"generateName": "zone-"},
+        "spec": {"bootstrap": before} if before else {},
+    }
+    live = api.request("POST", zones, manifest)
+    url = f"{zones}/{live['metadata']['name']}"
+    live = api.request("PUT", f"{url}/status", live | {"status": status})
+    live["spec"] = {"bootstrap": after} if after else {}
+    if is_accepted:
+        assert ("bootstrap" in api.request("PUT", url, live)["spec"]) == bool(after)
+    else:
+        with pytest.raises(BenchmarkError, match="bootstrap cannot be changed"):
+            api.request("PUT", url, live)

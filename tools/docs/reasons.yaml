@@ -123,6 +123,9 @@ reasons:
   BackupMissing:
     means: The OneZoneBackup in `spec.bootstrap.restore` does not exist, or has not succeeded.
     do: 'Check the name: `kubectl get onezonebackups`.'
+  BackupsKept:
+    means: A new zone would start empty beside the backups of an earlier zone with this name.
+    do: "[Restore one, or give them up](kubernetes-rules.md#deleting-a-zone)."
   BackupsLost:
     means: The default PVC for backups is deleted. No backup is taken.
     do: "[Bring it back, or give up its backups](../how-to/lost-objects.md#the-pvc-of-backups)."
@@ -234,6 +237,9 @@ reasons:
   InvalidConfig:
     means: '`spec.config`, or a Secret that it refers to, is invalid. The servers keep their oned.conf.'
     do: Correct the attribute or the Secret that the message names.
+  KeysKept:
+    means: The CA of an earlier zone with this name exists, but its volumes do not.
+    do: "[Bring the PVCs back, or delete the Secrets](kubernetes-rules.md#deleting-a-zone)."
   KeysSpreading:
     means: Some servers cannot use a key, usually because their pods have not got its Secret yet.
     do: "Wait two minutes."
@@ -522,7 +528,7 @@ reasons:
     do: Set the chart's `rbac.keepVolumes` to true, or remove the field.
   VolumesKept:
     means: Volumes of an earlier zone with this name exist, and the spec restores a backup.
-    do: Delete these PVCs, or use another name.
+    do: To use them, remove `spec.bootstrap` or `spec.standby`. Otherwise delete these PVCs, or use another name.
   VolumesOfDifferentZones:
     means: Volumes of several earlier zones with this name exist.
     do: Delete the PVCs of those that you do not need.

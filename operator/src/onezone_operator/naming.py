@@ -45,6 +45,9 @@ FIXTURE_CATEGORY: Final = "onefixtures"
 FIXTURE_FINALIZER: Final = f"{GROUP}/delete-object"
 """On a fixture whose deletionPolicy is Delete."""
 
+ZONE_FINALIZER: Final = f"{GROUP}/delete-data"
+"""On a OneZone whose volumes and keys are deleted with it."""
+
 FIXTURE_MARK: Final = "ONEZONE_RESOURCE"
 """The attribute by which an object of a zone names its fixture."""
 
@@ -160,6 +163,10 @@ BACKUP_LABEL: Final = f"{GROUP}/backup"
 
 SCHEDULED_ANNOTATION: Final = f"{GROUP}/scheduled-for"
 """On a OneZoneBackup: the scheduled time that it was created for."""
+
+GIVEN_UP_ANNOTATION: Final = f"{GROUP}/given-up"
+"""On a OneZoneBackup of an earlier zone or history: a new zone need not wait for its restore. With
+the value delete, the retention deletes it."""
 
 ROTATE_ANNOTATION: Final = f"{GROUP}/rotate"
 """On the CA's Secret, set by users: requests a new CA. Removed when the rotation starts."""
@@ -426,9 +433,15 @@ def companion_labels(zone: str, companion: str) -> dict[str, str]:
     }
 
 
+def identity_secret_names(zone: str) -> tuple[str, ...]:
+    """Return the names of the Secrets that are kept exactly as long as the servers' volumes."""
+    names = (auth_secret_name, ssh_secret_name, peers_secret_name, authority_secret_name)
+    return tuple(name(zone) for name in names)
+
+
 def kept_secret_names(zone: str) -> tuple[str, ...]:
-    """Return the names of the Secrets that can outlive a OneZone."""
-    return auth_secret_name(zone), ssh_secret_name(zone), sealing_secret_name(zone)
+    """Return the names of the Secrets that can outlive a OneZone, and so have no owner."""
+    return *identity_secret_names(zone), sealing_secret_name(zone)
 
 
 def object_labels(zone: str) -> dict[str, str]:

@@ -19,7 +19,7 @@ owner, as when the operator adopts what an earlier OneZone has left.
 """
 
 RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
-    # Patched only to complete the spec of a zone that starts from a sealed backup.
+    # Patched for annotations, the finalizer, and the spec that a sealed backup completes.
     {"apiGroups": [GROUP], "resources": [PLURAL], "verbs": ["list", "watch", "patch"]},
     {"apiGroups": [GROUP], "resources": [f"{PLURAL}/status"], "verbs": ["patch"]},
     # OwnerReferencesPermissionEnforcement requires this for blockOwnerDeletion in their children.
@@ -41,8 +41,8 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     # Only for zones with spec.fireEdge.
     {"apiGroups": ["apps"], "resources": ["deployments"], "verbs": [*_CHILD]},
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch", "patch", "delete"]},
-    # Patched to expand volumes. Deleted only by a task that replaces the server: see
-    # reconcile.tasks.
+    # Patched to expand volumes. Deleted only by a task that replaces the server, or as the
+    # retention policy says.
     {
         "apiGroups": [""],
         "resources": ["persistentvolumeclaims"],

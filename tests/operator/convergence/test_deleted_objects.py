@@ -164,13 +164,6 @@ async def test_one_key_is_copied_back_to_either_secret(secret, has_copy):
     await run(world, lambda: keys(world) == before, 5)
 
 
-async def test_a_secret_that_is_restored_goes_with_its_zone_as_before():
-    world = await grown(1)
-    owners = world.objects.pop(("Secret", "zone-ca"))["metadata"]["ownerReferences"]
-    await world.run_pass()
-    assert world.objects["Secret", "zone-ca"]["metadata"]["ownerReferences"] == owners
-
-
 async def test_a_users_secret_is_awaited_and_its_servers_keep_one_key():
     world = await grown(1)
     login = world.objects["Secret", "zone-auth"]
@@ -329,10 +322,6 @@ async def test_only_the_operator_applies_the_retention_policy():
     world = await grown(3)
     world.declare(storage=DELETE)
     await settle(world)
-    uid = world.zone().metadata.uid
-    owners = [world.objects[VOLUME, name]["metadata"]["ownerReferences"] for name in PVCS]
-    assert [[owner["uid"] for owner in each] for each in owners] == [[uid]] * 3
-
     world.scale_statefulset(0)
     for _ in range(3):
         world.step()
@@ -340,9 +329,6 @@ async def test_only_the_operator_applies_the_retention_policy():
     await run(world, lambda: world.is_converged() and world.says_in_force())
     world.declare(replicas=1)
     await run(world, lambda: names(world, VOLUME) == PVCS[:1])
-    world.declare(storage={})
-    await settle(world)
-    assert world.objects[VOLUME, PVCS[0]]["metadata"]["ownerReferences"] == []
 
 
 def tie(world, claim, node):

@@ -27,7 +27,6 @@ from onezone_operator.reconcile.steps import (
     RemoveMember,
     RepairRoute,
     ReplacePod,
-    SetCredentialsOwner,
     SetReplicas,
     Wait,
     WaitForCatchUp,
@@ -130,17 +129,12 @@ def test_an_unusable_authority_is_not_overwritten():
     assert wait_reason(ZONE, observed) == "CredentialsMissing"
 
 
-def test_credentials_are_made_before_the_database_and_stay_with_the_volumes():
+def test_credentials_are_made_before_the_database():
     observed = replace(build_observed(ZONE), has_credentials=False)
     assert wait_reason(ZONE, observed) == "CredentialsMissing"
     zone = build_zone(status={"bootstrapped": False})
     observed = replace(observed, authority=ObservedAuthority(UUID, False, "new"), reports={})
-    assert step_of(zone, observed) == CreateCredentials(owned=False)
-
-
-def test_credentials_go_when_volumes_go():
-    zone = build_zone(storage={"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}})
-    assert step_of(zone) == SetCredentialsOwner("zone-auth", owned=True)
+    assert step_of(zone, observed) == CreateCredentials()
 
 
 def test_a_zone_of_the_first_release_gets_the_keys_that_it_never_had():
@@ -150,20 +144,9 @@ def test_a_zone_of_the_first_release_gets_the_keys_that_it_never_had():
     assert wait_reason(ZONE, observed) == "CredentialsMissing"
     pod = observed.objects["StatefulSet", "zone"]["spec"]["template"]["spec"]
     pod["volumes"] = [volume for volume in pod["volumes"] if volume["name"] != "ssh"]
-    assert step_of(ZONE, observed) == CreateSshKey(owned=False)
+    assert step_of(ZONE, observed) == CreateSshKey()
     observed.objects["Secret", "zone-ssh"] = ssh
     assert step_of(ZONE, observed) == IssueCertificates(())
-
-
-def test_the_ssh_key_goes_when_volumes_go_unless_it_is_the_users():
-    zone = build_zone(
-        credentialsSecretRef={"name": "ours"},
-        storage={"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}},
-    )
-    observed = build_observed(zone)
-    assert step_of(zone, observed) == SetCredentialsOwner("zone-ssh", owned=True)
-    del observed.objects["Secret", "zone-ssh"]["metadata"]["labels"]
-    assert isinstance(step_of(zone, observed), Nothing)
 
 
 def test_given_credentials_are_waited_for():

@@ -262,6 +262,8 @@ class Cluster:
         changed = self.objects[(kind, name)] = _copy(live)
         merge_patch(changed, change)
         self.touch(changed, spec=subresource is None and change.keys() != {"metadata"})
+        if kind == naming.KIND and "deletionTimestamp" in changed["metadata"]:
+            self.delete_zone()
         self._end()
         return changed
 
@@ -285,7 +287,9 @@ class Cluster:
             raise Conflict(name)
         if version is not None and live["metadata"]["resourceVersion"] != version:
             raise Conflict(name)
-        if (kind, name) == ("StatefulSet", ZONE):
+        if "deletionTimestamp" in self.objects.get((naming.KIND, ZONE), {}).get("metadata", ()):
+            self.delete_by_hand(kind, name)
+        elif (kind, name) == ("StatefulSet", ZONE):
             assert orphans
             self.check_orphaning()
             live["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
@@ -520,6 +524,20 @@ class Cluster:
                 )
                 if is_owned or ((kind, name) == ("StatefulSet", ZONE) and key[0] == "Pod"):
                     self.delete_by_hand(*key)
+
+    def delete_zone(self, cascade: str = "background") -> None:
+        """Do what ``kubectl delete onezone --cascade`` does. A finalizer holds the OneZone."""
+        metadata = self.objects[naming.KIND, ZONE]["metadata"]
+        metadata["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+        for key, live in list(self.objects.items()):
+            owners = live["metadata"].get("ownerReferences") or ()
+            if any(it["uid"] == metadata["uid"] for it in owners):
+                if cascade == "orphan":
+                    live["metadata"]["ownerReferences"] = []
+                elif cascade == "foreground" and key in self.objects:
+                    self.delete_by_hand(*key)
+        if not metadata.get("finalizers"):
+            self.delete_by_hand(naming.KIND, ZONE)
 
     def kill_pod(self, name: str) -> None:
         self.objects.pop(("Pod", name), None)

@@ -633,6 +633,7 @@ class Servers(Cluster):
             closed="the zone is converted" if knows and self._is_closed(name) else "",
             credentials=self.protection,
             public_certificate=self.public_certificate,
+            history=f"rebuild-{len(self.rebuilds)}",
             fitness=reported(self.overview(name)),
             zone_id=self.zone_id,
             federation=self.place,

@@ -43,6 +43,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.placement import read_placement
 from onezone_operator.reconcile.copies import MarkCopy
 from onezone_operator.reconcile.objects.patches import PatchObject
+from onezone_operator.reconcile.objects.retention import SetFinalizer
 from onezone_operator.reconcile.public_certificate import SetPublicCertificate
 from onezone_operator.reconcile.sealing_steps import BundleStep
 from onezone_operator.reconcile.servers.placement import SetPlacement
@@ -156,7 +157,18 @@ class Executor:
 
     @_do.register
     async def _delete_object(self, step: DeleteObject) -> None:
-        await delete_object(self.kube, self.zone, step.kind, step.name, uid=step.uid)
+        await delete_object(
+            self.kube, self.zone, step.kind, step.name, uid=step.uid, version=step.version
+        )
+
+    @_do.register
+    async def _set_finalizer(self, step: SetFinalizer) -> None:
+        metadata = {
+            "resourceVersion": self.zone.metadata.resource_version,
+            "finalizers": step.finalizers(self.zone) or None,
+        }
+        key = (naming.KIND, self.zone.name)
+        await patch_object(self.kube, self.zone, key, {"metadata": metadata})
 
     @_do.register
     async def _set_replicas(self, step: SetReplicas) -> None:

@@ -130,7 +130,7 @@ class Keys:
         )
 
     @execute.register
-    async def _create_credentials(self, step: CreateCredentials) -> None:
+    async def _create_credentials(self, _: CreateCredentials) -> None:
         """Create the Secret with oneadmin's credentials, with a random password."""
         name = naming.auth_secret_name(self.zone.name)
         await create_secret(
@@ -139,16 +139,15 @@ class Keys:
             name,
             {naming.AUTH_KEY: create_login()},
             live=self.observed.objects.get(("Secret", name)),
-            owned=step.owned,
         )
 
     @execute.register
-    async def _create_ssh_key(self, step: CreateSshKey) -> None:
+    async def _create_ssh_key(self, _: CreateSshKey) -> None:
         """Generate an SSH key pair for oneadmin, and store it in the zone's new SSH Secret."""
         zone = self.zone
         name = naming.ssh_secret_name(zone.name)
         values = create_ssh_files(f"oneadmin@{zone.name}.{zone.namespace}")
-        await create_secret(self.kube, zone, name, values, live=None, owned=step.owned)
+        await create_secret(self.kube, zone, name, values, live=None)
 
     async def _read_authority(self) -> tuple[Manifest, dict[str, bytes], str]:
         """Return the CA's Secret, its decoded values, and the zone's UUID.

@@ -355,11 +355,11 @@ class FixtureReconciler:
 
 
 def _is_copy(zone: OneZone) -> bool:
-    """Whether a zone was created from another one's backup or archive."""
-    bootstrap = zone.spec.bootstrap
-    return zone.spec.standby is not None or (
-        bootstrap is not None and bootstrap.restore is not None
-    )
+    """Whether a zone was created from another one's backup or archive.
+
+    Once spec.bootstrap is removed, only the record of a sealed backup still shows that.
+    """
+    return zone.restore is not None or zone.unsealed is not None
 
 
 async def _find_busy(executor: FixtureExecutor, fixtures: list[AnyFixture]) -> list[AnyFixture]:

@@ -106,6 +106,8 @@ async def replace_secret(
         await create_secret(kube, zone, name, values, live=None, kind=kind)
         return
     metadata: dict[str, Any] = build_metadata(zone, name)
+    if name in naming.kept_secret_names(zone.name):
+        del metadata["ownerReferences"]
     metadata["labels"] = naming.object_labels(zone.name)  # spec.labels have their own step
     metadata["resourceVersion"] = live["metadata"]["resourceVersion"]
     if annotations:
@@ -133,7 +135,8 @@ async def create_secret(
 ) -> None:
     """Create the Secret ``name`` with ``values``, or overwrite the unusable Secret ``live``.
 
-    ``kind`` is the Secret's type. With ``owned``, it is deleted together with the OneZone.
+    ``kind`` is the Secret's type. With ``owned``, it is deleted together with the OneZone, unless
+    it is one of ``naming.kept_secret_names``.
 
     No other Secret is overwritten, because its values could not be regenerated. A request of a
     killed operator may arrive after its successor has created the Secret, and the servers already
@@ -165,6 +168,7 @@ def _build_secret(
     """Return the manifest of a Secret of type ``kind``. With ``owned``, the OneZone owns it."""
     if name in naming.kept_secret_names(zone.name):
         annotations = {**naming.KEPT_ANNOTATIONS, **(annotations or {})}
+        owned = False
     annotations = build_label_record(zone) | (annotations or {})
     metadata = build_metadata(zone, name, annotations=annotations)
     if not owned:
@@ -335,14 +339,16 @@ async def fence_pod(kube: KubeApi, zone: OneZone, name: str, *, uid: str, is_fen
         raise FactsChanged(f"pod {name} was replaced meanwhile") from error
 
 
-async def delete_object(kube: KubeApi, zone: OneZone, kind: str, name: str, *, uid: str) -> None:
+async def delete_object(
+    kube: KubeApi, zone: OneZone, kind: str, name: str, *, uid: str, version: str | None = None
+) -> None:
     """Delete the object with this uid, if it still exists.
 
     Raises:
-        FactsChanged: another object has its name by now.
+        FactsChanged: another object has its name by now, or it no longer has ``version``.
     """
     try:
-        await kube.delete(kind, zone.namespace, name, uid=uid)
+        await kube.delete(kind, zone.namespace, name, uid=uid, version=version)
     except NotFound:
         return
     except Conflict as error:

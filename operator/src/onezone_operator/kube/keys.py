@@ -26,13 +26,11 @@ class KeyCopy:
 
     Attributes:
         kind: the Secret's type.
-        is_owned: whether it is deleted with the OneZone.
     """
 
     values: Mapping[str, bytes] = field(repr=False)
     kind: str = "Opaque"
     annotations: Mapping[str, str] = field(default_factory=dict)
-    is_owned: bool = False
 
 
 def create_login() -> bytes:
@@ -66,7 +64,6 @@ def copy_keys(zone: OneZone, objects: Mapping[ObjectKey, Manifest]) -> dict[str,
                     for annotation in _ANNOTATIONS
                     if annotation in known
                 },
-                is_owned=bool(live["metadata"].get("ownerReferences")),
             )
     return copies
 
@@ -102,7 +99,6 @@ async def restore_secret(kube: KubeApi, zone: OneZone, name: str, copy: KeyCopy)
             name,
             copy.values,
             live=None,
-            owned=copy.is_owned,
             annotations=dict(copy.annotations),
             kind=copy.kind,
         )

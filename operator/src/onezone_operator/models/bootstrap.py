@@ -9,6 +9,21 @@ from onezone_operator.models.base import ATOMIC, Model, SecretReference, rules
 
 _SEGMENT = r"[A-Za-z0-9_~-][A-Za-z0-9._~-]*"
 
+BOOTSTRAP_RULE = (
+    (
+        # A OneZone that waits because of an earlier one has not begun.
+        "has(oldSelf.status.plan) && has(oldSelf.status.plan.waitingFor)"
+        " && oldSelf.status.plan.waitingFor in ['BackupsKept', 'KeysKept', 'VolumesKept']"
+        " || (has(self.spec.bootstrap)"
+        " ? has(oldSelf.spec.bootstrap) && (self.spec.bootstrap == oldSelf.spec.bootstrap"
+        " || has(self.spec.bootstrap.__import__) && has(oldSelf.spec.bootstrap.__import__))"
+        " : !has(oldSelf.spec.bootstrap)"
+        " || has(oldSelf.status.bootstrapped) && oldSelf.status.bootstrapped)"
+    ),
+    "bootstrap cannot be changed: it is how the zone began. Remove it once the zone has a database",
+)
+"""A validation rule of the whole OneZone, because it reads the status."""
+
 
 class MySqlSource(Model):
     """OpenNebula's database on a MySQL or MariaDB server. It is only read."""

@@ -11,6 +11,7 @@ import yaml
 from pydantic import BaseModel
 
 from onezone_operator import naming
+from onezone_operator.models.bootstrap import BOOTSTRAP_RULE
 from onezone_operator.models.fixture import LOGIN_RULES, AnyFixture, fixed_rules
 from onezone_operator.models.fixture_kinds import FIXTURES
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
@@ -119,6 +120,7 @@ ONEZONE = Definition(
                 "it is the name of a Service"
             ),
         ),
+        BOOTSTRAP_RULE,
     ),
     scale={
         "specReplicasPath": ".spec.replicas",

@@ -222,12 +222,6 @@ class FixtureStatus(Model):
         )
 
 
-class FixtureMetadata(RequestMetadata):
-    """Adds the finalizers."""
-
-    finalizers: list[str] = Field(default_factory=list)
-
-
 Spec_co = TypeVar("Spec_co", bound=FixtureSpec, covariant=True)
 
 
@@ -237,7 +231,7 @@ class Fixture(Model, Generic[Spec_co]):  # noqa: UP046 - covariance cannot be in
     FIXED: ClassVar[tuple[str, ...]] = ()
     """Fields of the spec that can change only while there is no object, or a failed one."""
 
-    metadata: FixtureMetadata
+    metadata: RequestMetadata
     spec: Spec_co
     status: FixtureStatus = Field(default_factory=FixtureStatus)
 

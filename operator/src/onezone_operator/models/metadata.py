@@ -22,6 +22,7 @@ class Metadata(Model):
     deletion_timestamp: str | None = None
     annotations: dict[str, str] = Field(default_factory=dict)
     labels: dict[str, str] = Field(default_factory=dict)
+    finalizers: list[str] = Field(default_factory=list)
 
 
 def read_applied(metadata: Mapping[str, Any]) -> Iterator[Any]:

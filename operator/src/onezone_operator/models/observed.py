@@ -232,6 +232,8 @@ class ServerReport:
     fitness: ReportedFitness | None = None
     time: datetime | None = field(default=None, compare=False, kw_only=True)
     """The zone's time; None if the server does not report it."""
+    history: str = field(default="", kw_only=True)
+    """Changes with each restore, rebuild or revert; empty if the server does not report it."""
     last_revert: str = field(default="", kw_only=True)
     """Changes whenever the zone finds that its volumes went back in time."""
     takeover: str = field(default="", kw_only=True)

@@ -68,14 +68,6 @@ class OneZoneSpec(Model):
                     "no more failures than one server less; set allowEven to use it anyway"
                 ),
             ),
-            (
-                (
-                    "has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap)"
-                    " || self.bootstrap == oldSelf.bootstrap"
-                    " || has(self.bootstrap.__import__) && has(oldSelf.bootstrap.__import__))"
-                ),
-                "bootstrap cannot be changed: it is how the zone began",
-            ),
             *SPEC_RULES,
         )
     )
@@ -210,8 +202,8 @@ class OneZoneSpec(Model):
     the servers one by one."""
 
     bootstrap: Bootstrap | None = None
-    """What a new zone starts from; empty when absent. Only the fields of import can be changed
-    later."""
+    """What a new zone starts from; empty when absent. It can be removed once the zone has a
+    database. Only the fields of import can be changed."""
 
     credentials_secret_ref: SecretReference | None = None
     """Secret whose key one_auth holds oneadmin:<password>. Absent: the operator creates one.

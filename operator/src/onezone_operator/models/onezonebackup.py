@@ -57,6 +57,8 @@ class OneZoneBackupStatus(RequestStatus):
     """URL of the file."""
     zone_uuid: Annotated[Name | None, Field(alias="zoneUUID")] = None
     """UUID of the zone."""
+    history: Name | None = None
+    """The zone's history, which changes with each restore or rebuild."""
     index: int | None = None
     """The last log entry in it."""
     size: int | None = None

@@ -70,9 +70,9 @@ class RetentionPolicy(Model):
     """What happens to a volume that no server needs any more."""
 
     when_deleted: Literal["Retain", "Delete"] = "Retain"
-    """When the OneZone is deleted. Retain also keeps the Secret with oneadmin's credentials, and a
-    new OneZone with the same name uses the volumes again. After a change, wait until the zone is
-    Reconciled before you delete it: until then, the former value applies."""
+    """When the OneZone is deleted. Retain also keeps the zone's CA, keys and login, and a new
+    OneZone with the same name uses them again. With Delete, the deletion waits for the operator.
+    Backups stay in either case."""
 
     when_scaled: Literal["Retain", "Delete"] = "Retain"
     """When a server is removed because replicas was reduced."""

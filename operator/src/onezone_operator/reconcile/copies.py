@@ -12,7 +12,7 @@ from datetime import datetime
 
 from onezone_operator import naming
 from onezone_operator.models.copies import CopyMark, home_of
-from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
+from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile.bootstrap.forced_bootstrap import live_request, request_of
@@ -32,7 +32,7 @@ from onezone_operator.reconcile.tasks import active_task, fail
 from onezone_operator.resources.children import Shape
 from onezone_operator.resources.companions import COMPANIONS
 from onezone_operator.resources.console import INGRESS
-from onezone_operator.resources.metadata import is_foreign
+from onezone_operator.resources.metadata import is_foreign, is_owned
 from onezone_operator.resources.services import second_slice_name
 
 
@@ -82,7 +82,7 @@ def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | No
     if mark is None and not certified and not any(registered):
         return None
     is_at_home = "" in registered
-    is_known = _is_owned(zone, observed.objects.get(("StatefulSet", zone.name), {}))
+    is_known = is_owned(zone, observed.objects.get(("StatefulSet", zone.name), {}))
     leader = diagnose(observed, zone_uuid=uuid).leader
     # A single server may be active in another namespace than its members name. Do not stop it.
     if leader and leader.activation == "active" and (is_at_home or (is_known and mark is None)):
@@ -184,12 +184,6 @@ def _plan_restored_objects(zone: OneZone, observed: ObservedZone) -> Step | None
         if live is None or is_foreign(zone, live) or live["metadata"].get("deletionTimestamp"):
             continue
         is_exposed = live.get("spec", {}).get("type", "ClusterIP") != "ClusterIP"
-        if key in unwanted or is_exposed or not _is_owned(zone, live):
+        if key in unwanted or is_exposed or not is_owned(zone, live):
             return DeleteObject(*key, live["metadata"]["uid"], f"which came from {zone.copy_of}")
     return None
-
-
-def _is_owned(zone: OneZone, live: Manifest) -> bool:
-    """Return True if the object has an owner reference with this OneZone's UID."""
-    owners = live.get("metadata", {}).get("ownerReferences") or ()
-    return any(owner.get("uid") == zone.metadata.uid for owner in owners)

@@ -29,6 +29,7 @@ from onezone_operator.models.observed import (
 )
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.objects.patches import PatchObject
+from onezone_operator.reconcile.objects.retention import SetFinalizer
 from onezone_operator.reconcile.plan import plan
 from onezone_operator.reconcile.public_certificate import SetPublicCertificate
 from onezone_operator.reconcile.sealing_steps import CreateRecoveryKey, WriteDeposit
@@ -82,6 +83,10 @@ def forecast(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[Step
     for _ in range(STEPS_MAX):
         step = plan(zone, observed, now)
         steps.append(step)
+        if isinstance(step, SetFinalizer):
+            metadata = zone.metadata.model_copy(update={"finalizers": step.finalizers(zone)})
+            zone = zone.model_copy(update={"metadata": metadata})
+            continue
         following = _after(step, _World(zone, observed, now))
         if following is None or following == observed:
             break
@@ -122,14 +127,14 @@ def _(_: RecordBootstrap, world: _World) -> ObservedZone:
 
 
 @_after.register
-def _(step: CreateCredentials, world: _World) -> ObservedZone:
-    observed = _with_secret(world, naming.auth_secret_name(world.zone.name), owned=step.owned)
+def _(_: CreateCredentials, world: _World) -> ObservedZone:
+    observed = _with_secret(world, naming.auth_secret_name(world.zone.name), owned=False)
     return replace(observed, has_credentials=True)
 
 
 @_after.register
-def _(step: CreateSshKey, world: _World) -> ObservedZone:
-    observed = _with_secret(world, naming.ssh_secret_name(world.zone.name), owned=step.owned)
+def _(_: CreateSshKey, world: _World) -> ObservedZone:
+    observed = _with_secret(world, naming.ssh_secret_name(world.zone.name), owned=False)
     return replace(observed, keys=replace(observed.keys, lacks_ssh_key=False))
 
 
@@ -149,11 +154,18 @@ def _(_: WriteConfigSecret, world: _World) -> ObservedZone:
 
 
 @_after.register
-def _(step: PatchObject, world: _World) -> ObservedZone:
+def _(step: PatchObject, world: _World) -> ObservedZone | None:
     """Return the facts with the object patched, or with its pending label patch marked as done."""
     key = (step.kind, step.name)
     observed = world.observed
+    if step.part == "owner":
+        volumes = (
+            replace(it, owners=()) if it.name == step.name else it for it in observed.volumes
+        )
+        return replace(observed, volumes=tuple(volumes))
     if key not in observed.label_patches:
+        if key not in observed.objects:
+            return None
         patched = observed.objects[key] | {step.part: step.change[step.part]}
         return replace(observed, objects={**observed.objects, key: patched})
     remaining = {other: patch for other, patch in observed.label_patches.items() if other != key}

@@ -68,7 +68,7 @@ def _lacks_one_key(observed: ObservedZone) -> bool:
 def _has_lost_authority(observed: ObservedZone, now: datetime) -> bool:
     """Return True if the zone has no usable CA, although one is in use that has not expired.
 
-    The CA is deleted with its OneZone, so one that takes over retained volumes gets a new CA.
+    Retained volumes whose Secrets are gone get a new CA.
     """
     if observed.authority is not None and observed.authority.fingerprint is not None:
         return False

@@ -25,6 +25,7 @@ from onezone_operator.reconcile.backup import backup_status, backups
 from onezone_operator.reconcile.bootstrap import (
     forced_bootstrap,
     importing,
+    leftovers,
     restore,
     seed,
     unsealing,
@@ -67,9 +68,11 @@ _KEYS = (Need.KEYS,)
 
 _GUARDS = (
     _guard(copies.plan_copy, "Isolate a copy of another zone"),
+    _skipped_if_refused(retention.plan_release, "Let the PVCs and keys outlive the OneZone"),
     _guard(allowlist.plan_not_allowed, "Refuse what the allowlist forbids"),
     _guard(foreign.plan_foreign, "Stop at an object that belongs to someone else"),
     _guard(seed.plan_record, "Record that the database exists"),
+    _guard(leftovers.plan_leftovers, "Wait for a decision about what an earlier zone has left"),
     _guard(restore.plan_missing_backup, "Wait for the backup that a new zone starts from"),
     _guard(unsealing.plan_unsealing, "Restore the spec and Secrets of a sealed backup"),
     _guard(protocols.plan_switch, "Enter the next stage of the move to HTTPS"),
@@ -77,6 +80,7 @@ _GUARDS = (
 )
 
 _SERVERS = (
+    _skipped_if_refused(retention.plan_finalizer, "Apply `whenDeleted`"),
     _skipped_if_refused(keys.plan_restored_keys, "Restore a deleted Secret from a copy"),
     Row(volumes.plan_terminating_stateful_set, "Wait until a deleted StatefulSet is gone"),
     Row(importing.plan_import, "Run an import's dry run, and wait for its approval"),
@@ -85,7 +89,6 @@ _SERVERS = (
     _basis(children.plan_children, "Create missing objects, and revert changes to them"),
     _basis(patches.plan_second_route, "Copy the route to the second IP family"),
     _basis(policies.plan_spare_policy, "Delete unused NetworkPolicies"),
-    _skipped_if_refused(retention.plan_volume_owner, "Apply `whenDeleted` to the PVCs"),
     _skipped_if_refused(
         rollout.plan_broken_pod,
         "Replace a pod that cannot start with an old template",

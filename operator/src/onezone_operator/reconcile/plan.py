@@ -6,6 +6,7 @@ from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.facts import Facts
 from onezone_operator.reconcile.healing import explain_lost_node
+from onezone_operator.reconcile.objects.retention import plan_deletion
 from onezone_operator.reconcile.order import ORDER
 from onezone_operator.reconcile.refusals import explain_refusals
 from onezone_operator.reconcile.rows import run_table
@@ -19,7 +20,7 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     A wait for a server names its cause, if that is a refused pod or a lost node.
     """
     if zone.is_deleted:
-        return Nothing("Deleted", "The OneZone is being deleted")
+        return plan_deletion(zone, observed)
     if zone.spec.paused:
         return Nothing("Paused", "The operator is paused for this zone (spec.paused)")
     zone = hold_defaults(zone, observed)

@@ -118,8 +118,6 @@ class CreateAuthority(Step):
 class CreateCredentials(Step):
     """Generate oneadmin's credentials."""
 
-    owned: bool
-
     @property
     def sentence(self) -> str:
         return "Creating oneadmin's credentials"
@@ -128,8 +126,6 @@ class CreateCredentials(Step):
 @dataclass(frozen=True, slots=True)
 class CreateSshKey(Step):
     """Create the Secret with which the servers log in to hosts."""
-
-    owned: bool
 
     @property
     def sentence(self) -> str:
@@ -287,6 +283,8 @@ class DeleteObject(Step):
     name: str
     uid: str
     reason: str
+    version: str | None = None
+    """The resourceVersion that it must still have."""
 
     @property
     def sentence(self) -> str:

@@ -76,6 +76,12 @@ def is_foreign(zone: OneZone, live: Manifest) -> bool:
     return not has_zone_label(zone, live)
 
 
+def is_owned(zone: OneZone, live: Manifest) -> bool:
+    """Return True if the object ``live`` has an owner reference with this OneZone's UID."""
+    owners = live.get("metadata", {}).get("ownerReferences") or ()
+    return any(owner.get("uid") == zone.metadata.uid for owner in owners)
+
+
 def has_zone_label(zone: OneZone, live: Manifest) -> bool:
     """Return True if the object ``live`` is labelled with this zone's name.
 

@@ -153,6 +153,7 @@ def parse_report(data: Any) -> ServerReport:
             standby=_parse_standby(data["standby"]) if data.get("standby") else None,
             fitness=_parse_overview(data["fitness"]) if data.get("fitness") else None,
             time=_parse_time(data["time"]) if data.get("time") else None,
+            history=_typed(data.get("history", ""), str)[:63],
             last_revert=_typed(data.get("last_revert", ""), str),
             takeover=_typed(data.get("takeover", ""), str)[:_TEXT_MAX],
             problems=_parse_problems(data.get("problems") or ()),

@@ -113,6 +113,7 @@ class RevertCheck:
         with suppress(StorageError):  # the store has reported it
             if self._node.database == "ok":
                 fields["last_revert"] = zone_history.last_revert(self._node.reader)
+                fields["history"] = zone_history.read(self._node.reader).rpartition(".")[2]
                 if self._changes.is_held and self._changes.services.phase is Phase.ACTIVE:
                     fields["activation"] = None
         return fields

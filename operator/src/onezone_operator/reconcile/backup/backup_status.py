@@ -10,7 +10,8 @@ from onezone_operator.models.observed import BackupReport, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.status import BackupStatus
-from onezone_operator.reconcile.backup.backups import zone_backups
+from onezone_operator.naming import GIVEN_UP_ANNOTATION
+from onezone_operator.reconcile.backup.ownership import former_backups, own_backups
 from onezone_operator.reconcile.backup.schedule import read_calendar, redated
 from onezone_operator.reconcile.clock import is_future
 from onezone_operator.reconcile.identity import zone_uuid
@@ -18,12 +19,15 @@ from onezone_operator.reconcile.quorum import diagnose
 from onezone_operator.reconcile.steps import SendBackupReport
 from onezone_operator.reconcile.verdict import Verdict
 
+_NAMED_MAX = 10
+"""Backups that one message names."""
+
 
 def build_backup_status(
     zone: OneZone, observed: ObservedZone, now: datetime
 ) -> BackupStatus | None:
     """Build the backup status, or None if no backups exist and none are configured."""
-    backups = redated(zone_backups(zone, observed), now)
+    backups = redated(own_backups(zone, observed), now)
     before = zone.status.backup
     if zone.spec.backup is None and not backups:
         return None
@@ -62,7 +66,7 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdi
     calendar = read_calendar(schedule, now)
     if calendar.trouble:
         return Verdict("False", "BadSchedule", calendar.trouble)
-    backups = redated(zone_backups(zone, observed), now)
+    backups = redated(own_backups(zone, observed), now)
     successful = _newest_first([backup for backup in backups if backup.has_succeeded])
     newest = successful[0] if successful else None
     began = newest.status.started_at if newest is not None else None
@@ -80,7 +84,20 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdi
         )
         return Verdict("False", "Stale", text)
     checked = "verified" if newest.status.verified else "not verified"
-    return Verdict("True", "Fresh", f"The newest backup is {newest.name} from {began}, {checked}")
+    text = f"The newest backup is {newest.name} from {began}, {checked}"
+    return Verdict("True", "Fresh", text + _describe_former(zone, observed))
+
+
+def _describe_former(zone: OneZone, observed: ObservedZone) -> str:
+    """Return sentences about the scheduled backups that no retention deletes; "" if none exist."""
+    names = [backup.name for backup in former_backups(zone, observed) if backup.scheduled_for]
+    if not names:
+        return ""
+    return (
+        f". Backups of an earlier zone or history, which do not expire: {len(names)}. To delete the"
+        f" oldest with their files, run 'kubectl -n {zone.namespace} annotate --overwrite"
+        f" onezonebackup {' '.join(names[:_NAMED_MAX])} {GIVEN_UP_ANNOTATION}=delete'"
+    )
 
 
 def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) -> BackupReport:
@@ -97,7 +114,7 @@ def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) ->
         return BackupReport()
     if verdict.reason in {"BadSchedule", "Failing"}:
         return BackupReport(has_failed=True)
-    backups = redated(zone_backups(zone, observed), now)
+    backups = redated(own_backups(zone, observed), now)
     successful = _newest_first([backup for backup in backups if backup.has_succeeded])
     scheduled = [backup.scheduled_for for backup in backups if backup.scheduled_for]
     since = successful[0].status.started_at if successful else min(scheduled, default=None)

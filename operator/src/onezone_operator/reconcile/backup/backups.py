@@ -16,8 +16,21 @@ from onezone_operator.models.observed import ObservedJob, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.sealing import SEALED_SUFFIX
-from onezone_operator.naming import BACKUP_KIND, backup_claim_name, backup_job_name, delete_job_name
+from onezone_operator.naming import (
+    BACKUP_KIND,
+    GIVEN_UP_ANNOTATION,
+    backup_claim_name,
+    backup_job_name,
+    delete_job_name,
+    scheduled_backup_name,
+)
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
+from onezone_operator.reconcile.backup.ownership import (
+    former_backups,
+    is_in_own_volume,
+    own_backups,
+    zone_backups,
+)
 from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar, redated
 from onezone_operator.reconcile.clock import find_skew, is_future
 from onezone_operator.reconcile.quorum import Diagnosis
@@ -46,11 +59,6 @@ ATTEMPTS_MAX = 3
 """Attempts per backup, each on another server if there is one."""
 
 _SHA256_LENGTH = 64
-
-
-def zone_backups(zone: OneZone, observed: ObservedZone) -> tuple[OneZoneBackup, ...]:
-    """Return those of ``observed.backups`` that belong to this zone, oldest first."""
-    return tuple(backup for backup in observed.backups if backup.zone == zone.name)
 
 
 def active_backup(zone: OneZone, observed: ObservedZone) -> OneZoneBackup | None:
@@ -112,10 +120,8 @@ def explain_lost_backups(zone: OneZone, observed: ObservedZone) -> Wait | None:
     claim = backup_claim_name(zone.name)
     names = [
         backup.name
-        for backup in zone_backups(zone, observed)
-        if backup.has_succeeded
-        and (volume := backup.status.storage and backup.status.storage.volume)
-        and volume.claim_name == claim
+        for backup in own_backups(zone, observed)
+        if backup.has_succeeded and is_in_own_volume(zone, backup)
     ]
     if not names:
         return None
@@ -260,7 +266,10 @@ def _begin(
         if any(pod.seals != seals for pod in observed.pods):
             text += ", and has restarted with the sealing key"
         return _report_waiting(backup, "Waiting", text, now)
+    assert diagnosis.leader is not None
     record: dict[str, Any] = {
+        "zone_uuid": diagnosis.leader.zone_uuid,
+        "history": diagnosis.leader.history or None,
         "started_at": timestamp(now),
         "attempts": 1,
         "server": server,
@@ -396,7 +405,7 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
     if latest is None:
         return None
     scheduled = [
-        backup for backup in zone_backups(zone, observed) if backup.scheduled_for is not None
+        backup for backup in own_backups(zone, observed) if backup.scheduled_for is not None
     ]
     covered_times = [str(backup.scheduled_for) for backup in scheduled]
     if zone.status.backup is not None and zone.status.backup.last_scheduled_time is not None:
@@ -410,8 +419,12 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
         return None
     if not covered_times and not _may_begin_default_schedule(zone, observed):
         return None
-    manifest = build_scheduled_backup(zone, stamp=f"{latest:%Y%m%d%H%M}", moment=timestamp(latest))
-    return CreateObject(manifest, "as scheduled")
+    # An earlier zone of this name may have a backup for the same time.
+    for stamp in (f"{moment:%Y%m%d%H%M}" for moment in (latest, now)):
+        if observed.backup(scheduled_backup_name(zone.name, stamp)) is None:
+            manifest = build_scheduled_backup(zone, stamp=stamp, moment=timestamp(latest))
+            return CreateObject(manifest, "as scheduled")
+    return None
 
 
 def _may_begin_default_schedule(zone: OneZone, observed: ObservedZone) -> bool:
@@ -428,6 +441,7 @@ def _may_begin_default_schedule(zone: OneZone, observed: ObservedZone) -> bool:
 def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
     """Return the next step that deletes an expired scheduled backup, oldest first, or None.
 
+    Backups of an earlier zone or history neither count nor expire, until a user gives them up.
     With deletionPolicy Delete, a Job first deletes its file, and a later step deletes the
     OneZoneBackup. If the Job fails, that backup is skipped until the Job expires. Backups that an
     unfinished task refers to are kept. Nothing is deleted without an active schedule, or while the
@@ -443,8 +457,14 @@ def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Ste
         for task in observed.tasks
         if task.spec.backup_ref is not None and not task.is_finished
     }
-    backups = redated(zone_backups(zone, observed), now)
-    for backup in find_expired(backups, schedule.retention, schedule.time_zone):
+    former = {backup.name: backup for backup in former_backups(zone, observed)}
+    current = redated((it for it in zone_backups(zone, observed) if it.name not in former), now)
+    given_up = [
+        backup
+        for backup in former.values()
+        if backup.is_finished and backup.metadata.annotations.get(GIVEN_UP_ANNOTATION) == "delete"
+    ]
+    for backup in (*given_up, *find_expired(current, schedule.retention, schedule.time_zone)):
         if backup.name in needed or backup.metadata.deletion_timestamp is not None:
             continue
         if backup.spec.deletion_policy == "Retain" or backup.status.location is None:

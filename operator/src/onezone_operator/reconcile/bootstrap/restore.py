@@ -29,19 +29,12 @@ def is_restored(zone: OneZone) -> bool:
 
 
 def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Return a ``Wait`` while a new zone's backup is unavailable, or old volumes are in the way.
+    """Return a ``Wait`` while a new zone's backup is unavailable.
 
     Otherwise return None. This precedes the creation of any of the zone's objects.
     """
     if not is_restored(zone) or is_bootstrapped(zone, observed):
         return None
-    if any(volume.zone_uuid for volume in observed.volumes) and observed.authority is None:
-        return Wait(
-            "VolumesKept",
-            "Volumes of an earlier OneZone with this name exist. Delete them, or use another name,"
-            " to start from spec.bootstrap or spec.standby",
-            is_trouble=True,
-        )
     if source_of_zone(zone, observed) is not None:
         return None
     restore = zone.restore

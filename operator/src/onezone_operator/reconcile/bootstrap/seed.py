@@ -67,17 +67,11 @@ def _plan_one_key_copy(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _plan_adoption(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to make the OneZone own a certificate Secret that was restored without its owner.
-
-    A CA that outlived its OneZone would keep the next zone of this name from bootstrapping.
-    """
-    names = [naming.authority_secret_name(zone.name), naming.peers_secret_name(zone.name)]
-    if zone.spec.tls.is_own:
-        names.append(naming.tls_secret_name(zone.name))
-    for name in names:
-        live = observed.objects.get(("Secret", name))
-        if live and not live["metadata"].get("ownerReferences") and not is_foreign(zone, live):
-            return SetCredentialsOwner(name, owned=True)
+    """Plan to make the OneZone own the API's certificate, if it was restored without its owner."""
+    name = naming.tls_secret_name(zone.name)
+    live = observed.objects.get(("Secret", name)) if zone.spec.tls.is_own else None
+    if live and not live["metadata"].get("ownerReferences") and not is_foreign(zone, live):
+        return SetCredentialsOwner(name, owned=True)
     return None
 
 
@@ -149,50 +143,22 @@ def _plan_authority(zone: OneZone, observed: ObservedZone) -> Step:
 
 
 def _plan_credentials(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to create the Secret with oneadmin's credentials, or to correct its owner reference.
+    """Plan to create the missing Secret with oneadmin's credentials, or return None.
 
-    If the spec names the user's own Secret, plan no change: return a ``Wait`` while that is missing
-    or unusable, and otherwise None.
+    If the spec names the user's own Secret, return a ``Wait`` while that is missing or unusable.
     """
-    reference = zone.spec.credentials_secret_ref
-    if reference is not None:
-        if observed.has_credentials:
-            return None
-        return Wait(
-            "CredentialsMissing",
-            f"Waiting for Secret {reference.name} with key {naming.AUTH_KEY} (oneadmin:<password>)",
-            is_trouble=True,
-        )
-    if not observed.has_credentials:
-        return CreateCredentials(owned=_deletes_volumes(zone))
-    return _plan_owner(zone, observed, naming.auth_secret_name(zone.name))
+    if observed.has_credentials:
+        return None
+    if (reference := zone.spec.credentials_secret_ref) is None:
+        return CreateCredentials()
+    return Wait(
+        "CredentialsMissing",
+        f"Waiting for Secret {reference.name} with key {naming.AUTH_KEY} (oneadmin:<password>)",
+        is_trouble=True,
+    )
 
 
 def _plan_ssh_key(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to create the missing SSH Secret or to correct its owner, or return None.
-
-    Hosts trust the key, so it is never replaced. A Secret that the user has created is left alone.
-    """
-    name = naming.ssh_secret_name(zone.name)
-    live = observed.objects.get(("Secret", name))
-    if live is None:
-        return CreateSshKey(owned=_deletes_volumes(zone))
-    return None if is_foreign(zone, live) else _plan_owner(zone, observed, name)
-
-
-def _plan_owner(zone: OneZone, observed: ObservedZone, secret: str) -> Step | None:
-    """Plan to set or remove a Secret's owner, so that it is kept exactly as long as the volumes.
-
-    Return None if the owner is correct, or if Kubernetes has refused the change.
-    """
-    live = observed.objects.get(("Secret", secret))
-    owners = (live or {}).get("metadata", {}).get("ownerReferences") or []
-    is_owned = any(owner.get("uid") == zone.metadata.uid for owner in owners)
-    owned = _deletes_volumes(zone)
-    step = None if is_owned == owned else SetCredentialsOwner(secret, owned=owned)
-    return unless_refused(zone, observed, step)
-
-
-def _deletes_volumes(zone: OneZone) -> bool:
-    """Return True if the servers' volumes are deleted together with the OneZone."""
-    return zone.spec.storage.persistent_volume_claim_retention_policy.when_deleted == "Delete"
+    """Plan to create the missing SSH Secret. Hosts trust the key, so it is never replaced."""
+    is_there = ("Secret", naming.ssh_secret_name(zone.name)) in observed.objects
+    return None if is_there else CreateSshKey()

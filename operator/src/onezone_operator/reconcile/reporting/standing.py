@@ -44,6 +44,7 @@ STALLING = frozenset(
     {
         "AddressRefused",
         "ApiCertificateUnusable",
+        "BackupsKept",
         "BackupsLost",
         "BadSchedule",
         "CertManagerMissing",
@@ -59,6 +60,7 @@ STALLING = frozenset(
         "ImportRefused",
         "ImportSecretUnusable",
         "InvalidConfig",
+        "KeysKept",
         "KeysUnusable",
         "LoginRefused",
         "MasterWaiting",

@@ -22,6 +22,7 @@ from onezone_operator.models.status import (
 )
 from onezone_operator.reconcile.backup.backup_status import build_backup_status
 from onezone_operator.reconcile.bootstrap.importing import build_import_status
+from onezone_operator.reconcile.bootstrap.leftovers import plan_leftovers
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import certificate_ends
@@ -70,10 +71,11 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
     planned = PlanStatus(step=type(step).__name__, message=step.sentence, waiting_for=step.awaited)
     tls = choose_stage(zone, observed, now).status
     staged = zone.model_copy(update={"status": zone.status.model_copy(update={"tls": tls})})
+    has_identity = plan_leftovers(zone, observed) is None
     status = OneZoneStatus(
         observed_generation=zone.metadata.generation,
-        zone_uuid=zone_uuid(zone, observed),
-        bootstrapped=is_bootstrapped(zone, observed),
+        zone_uuid=zone_uuid(zone, observed) if has_identity else None,
+        bootstrapped=has_identity and is_bootstrapped(zone, observed),
         replicas=len(members),
         ready_servers=f"{ready}/{max(len(members), zone.spec.replicas)}",
         selector=naming.label_selector(zone.name),
