@@ -225,6 +225,9 @@ SSH_DIRECTORY: Final = "/etc/one/ssh"
 CERTIFICATE_KIND: Final = "Certificate"
 CERTIFICATE_API_VERSION: Final = "cert-manager.io/v1"
 
+TRANSPORT_KIND: Final = "ServersTransport"
+TRANSPORT_API_VERSION: Final = "traefik.io/v1alpha1"
+
 API_PORT: Final = 2633
 PEER_PORT: Final = 2635
 ADMIN_PORT: Final = 2636
@@ -335,6 +338,11 @@ def servers_service_name(zone: str) -> str:
 def console_name(zone: str) -> str:
     """Return the name of the web console's Service and Ingress."""
     return f"{zone}-console"
+
+
+def console_trust_name(zone: str) -> str:
+    """Return the name of the Secret and ServersTransport by which an Ingress verifies servers."""
+    return f"{zone}-console-ca"
 
 
 def companion_name(zone: str, companion: str) -> str:

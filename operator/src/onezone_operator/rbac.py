@@ -104,6 +104,11 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "resources": ["ingresses"],
         "verbs": ["get", "create", "patch", "delete"],
     },
+    {
+        "apiGroups": ["traefik.io"],
+        "resources": ["serverstransports"],
+        "verbs": ["get", "create", "patch", "delete"],
+    },
     # Only for zones whose certificate cert-manager issues.
     {
         "apiGroups": ["cert-manager.io"],

@@ -211,9 +211,7 @@ async def test_a_waiting_zone_is_restored_and_then_takes_its_original_manifest()
 async def test_a_restore_in_place_keeps_the_backups_of_the_former_history():
     world = await build("Retain")
     (backup,) = world.backups()
-    world.ask(
-        "back", type="Restore", confirm=True, backupRef={"name": backup.name}, **KEY_REFERENCE
-    )
+    world.ask("back", type="Restore", confirm=True, **source(world, backup))
     await settle(world)
     await pass_nights(world, 3)
     assert (len(world.stored), backup.status.location in world.stored) == (2, True)

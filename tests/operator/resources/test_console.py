@@ -3,17 +3,22 @@
 from dataclasses import replace
 
 import pytest
+from cryptography import x509
 
 from oned.config import parse_config
+from onezone_operator.kube.apply import secret_data
+from onezone_operator.models.console import IngressTrust
 from onezone_operator.reconcile import plan
 from onezone_operator.reconcile.steps import ApplyObjects, Nothing, RegisterMember
 from onezone_operator.resources.configuration import build_oned_conf
 from onezone_operator.resources.console import build_console, console_url
 from onezone_operator.resources.pod import build_pod_template
+from tests.operator.support import settling
 from tests.operator.support.facts import NOW, build_observed, build_reports, build_zone
 from tests.operator.support.network import End, is_let_through
 from tests.operator.support.policies import SERVER, STRANGER, policies
 from tests.operator.support.settling import grown
+from tests.operator.support.world import World
 
 EXPOSED = {"ingress": {"host": "cloud.example"}}
 SERVICE = ("Service", "zone-console")
@@ -29,11 +34,11 @@ async def settle(world, **spec):
         await world.run_pass()
         world.step()
     assert world.is_as_desired()
-    return {kind for kind, name in world.objects if name == "zone-console"}
+    return {kind for kind, name in world.objects if name.startswith("zone-console")}
 
 
 def test_the_service_includes_servers_that_are_not_ready():
-    (service,) = build_console(build_zone())
+    (service,) = build_console(build_zone(), IngressTrust())
     assert service["spec"]["publishNotReadyAddresses"]
     labels = build_pod_template(build_zone())["metadata"]["labels"]
     assert service["spec"]["selector"].items() <= labels.items()
@@ -42,7 +47,7 @@ def test_the_service_includes_servers_that_are_not_ready():
 def test_the_ingress_exposes_only_the_console():
     ingress = {"host": "cloud.example", "className": "nginx", "tlsSecretRef": {"name": "cloud"}}
     zone = build_zone(console={"ingress": ingress}, tls={"enabled": True})
-    service, made = build_console(zone)
+    service, made = build_console(zone, IngressTrust())
     (rule,) = made["spec"]["rules"]
     assert [path["path"] for path in rule["http"]["paths"]] == ["/console"]
     assert made["spec"]["tls"] == [{"hosts": ["cloud.example"], "secretName": "cloud"}]
@@ -52,14 +57,54 @@ def test_the_ingress_exposes_only_the_console():
     assert console_url(zone) == "https://cloud.example/console/"
 
 
+def test_an_ingress_without_a_secret_serves_only_https():
+    _, made = build_console(build_zone(console=EXPOSED), IngressTrust())
+    assert made["spec"]["tls"] == [{"hosts": ["cloud.example"]}]
+    annotations = made["metadata"]["annotations"]
+    assert annotations["nginx.ingress.kubernetes.io/force-ssl-redirect"] == "true"
+    assert annotations["traefik.ingress.kubernetes.io/router.tls"] == "true"
+
+
+@pytest.mark.parametrize("has_traefik", [False, True])
+async def test_controllers_verify_the_servers_with_the_ca_and_get_no_key(has_traefik):
+    world = World(has_traefik=has_traefik)
+    world.declare(replicas=1, console=EXPOSED, tls={"enabled": True})
+    await settling.settle(world)
+    annotations = world.objects["Ingress", "zone-console"]["metadata"]["annotations"]
+    nginx = {key.rpartition("/proxy-ssl-")[2]: value for key, value in annotations.items()}
+    assert (nginx["verify"], nginx["secret"]) == ("on", "front/zone-console-ca")
+    served = secret_data(world.objects["Secret", "zone-tls"])
+    names = x509.load_pem_x509_certificate(served["tls.crt"]).extensions.get_extension_for_class(
+        x509.SubjectAlternativeName
+    )
+    assert x509.DNSName(nginx["name"]) in names.value
+    assert secret_data(world.objects["Secret", "zone-console-ca"]) == {"ca.crt": served["ca.crt"]}
+
+    assert "front-zone-console-ca@kubernetescrd" in (
+        world.objects[SERVICE]["metadata"]["annotations"].values()
+    )
+    transport = world.objects.get(("ServersTransport", "zone-console-ca"), {}).get("spec")
+    wanted = {"serverName": nginx["name"], "rootCAsSecrets": ["zone-console-ca"]}
+    assert transport == (wanted if has_traefik else None)
+
+    world.objects["Secret", "zone-console-ca"]["data"]["ca.crt"] = "b3RoZXI="
+    await settle(world)
+    assert secret_data(world.objects["Secret", "zone-console-ca"]) == {"ca.crt": served["ca.crt"]}
+
+
 def test_an_ingress_restarts_no_server():
     assert build_pod_template(build_zone(console=EXPOSED)) == build_pod_template(build_zone())
 
 
 async def test_objects_and_status_follow_the_spec():
     world = await grown(1)
-    assert await settle(world, console=EXPOSED) == {"Service", "Ingress"}
-    assert world.zone().status.console.url == "http://cloud.example/console/"
+    assert await settle(world, console=EXPOSED) == {
+        "Service",
+        "Ingress",
+        "Secret",
+        "ServersTransport",
+    }
+    assert world.zone().status.console.url == "https://cloud.example/console/"
     assert await settle(world, console={}) == {"Service"}
     assert world.zone().status.console.url == "https://zone-console.front.svc:2633/console/"
     assert await settle(world, console={"enabled": False}) == set()
@@ -118,7 +163,7 @@ def test_traefik_finds_its_service_annotations_on_the_service():
     transport = {"traefik.ingress.kubernetes.io/service.serverstransport": "zone@file"}
     router = {"traefik.ingress.kubernetes.io/router.entrypoints": "websecure"}
     ingress = {"host": "cloud.example", "annotations": transport | router}
-    service, _ = build_console(build_zone(console={"ingress": ingress}))
+    service, _ = build_console(build_zone(console={"ingress": ingress}), IngressTrust())
     found = service["metadata"]["annotations"]
     assert {key: value for key, value in found.items() if key.startswith("traefik")} == transport
 

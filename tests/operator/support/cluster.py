@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from onezone_operator import naming
-from onezone_operator.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
+from onezone_operator.errors import Conflict, Forbidden, Invalid, KindUnknown, KubeError, NotFound
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.quantity import amount
 from onezone_operator.resources.metadata import digest
@@ -82,6 +82,8 @@ class Cluster:
     """The type and reason of each Event of the operator."""
     denied: frozenset[tuple[str, str]] = frozenset()
     """The verbs and kinds for which ``is_allowed`` answers no."""
+    has_traefik: bool = True
+    """Whether its CRDs are installed."""
     cut_before: int | None = None
     cut_after: int | None = None
     is_dead: bool = False
@@ -121,6 +123,8 @@ class Cluster:
         self._begin(f"get {kind} {name}")
         live = self.objects.get((kind, name))
         self._end()
+        if kind == naming.TRANSPORT_KIND and not self.has_traefik:
+            raise KindUnknown(kind)
         if live is None:
             raise NotFound(f"{kind} {name}")
         return live
@@ -311,6 +315,7 @@ class Cluster:
             self.writes += 1
         else:
             optional = {"fireedge", "oneflow", "service-keys", "unsealed", "leader-ipv6"}
+            optional.add("console-ca")
             is_optional = name.removeprefix(f"{ZONE}-") in optional
             assert is_optional or kind in {
                 naming.TASK_KIND,

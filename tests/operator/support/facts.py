@@ -4,6 +4,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from onezone_operator.models.console import IngressTrust
 from onezone_operator.models.nodes import HOSTNAME
 from onezone_operator.models.observed import (
     Member,
@@ -114,7 +115,10 @@ def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZ
         placement=limits if servers >= 3 and zone.spec.scheduling.spread == "Required" else None,
     )
     ready_only = wants_ready_only(ObservedZone(pods=changes.get("pods", ())))
-    children = (*build_children(zone, shape), *build_console(zone, ready_only=ready_only))
+    children = (
+        *build_children(zone, shape),
+        *build_console(zone, IngressTrust(), ready_only=ready_only),
+    )
     objects = {(each["kind"], each["metadata"]["name"]): each for each in children}
     owners = objects[("Service", "zone")]["metadata"]["ownerReferences"]
     labels = objects[("Service", "zone")]["metadata"]["labels"]

@@ -28,6 +28,7 @@ class Resource:
 KINDS = {
     naming.KIND: Resource(naming.API_VERSION, naming.PLURAL),
     naming.CERTIFICATE_KIND: Resource(naming.CERTIFICATE_API_VERSION, "certificates"),
+    naming.TRANSPORT_KIND: Resource(naming.TRANSPORT_API_VERSION, "serverstransports"),
     naming.TASK_KIND: Resource(naming.API_VERSION, naming.TASK_PLURAL),
     naming.BACKUP_KIND: Resource(naming.API_VERSION, naming.BACKUP_PLURAL),
     **{kind: Resource(naming.API_VERSION, it) for kind, it in naming.FIXTURE_PLURALS.items()},

@@ -40,6 +40,7 @@ from onezone_operator.kube.patches import observe_label_patches, observe_spare_s
 from onezone_operator.kube.references import find_missing_reference
 from onezone_operator.kube.revisions import carry_revisions
 from onezone_operator.kube.sealing import observe_sealing
+from onezone_operator.models.console import IngressTrust
 from onezone_operator.models.observed import (
     Manifest,
     ObjectKey,
@@ -61,6 +62,7 @@ from onezone_operator.resources.services import slice_names
 from onezone_operator.resources.tls import api_secret_name, read_protocols
 
 _VOLUME = "PersistentVolumeClaim"
+_CAS = naming.AUTHORITY_KEY
 _RESIZE_CONDITIONS = frozenset(
     {"Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError"}
 )
@@ -139,9 +141,11 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
     tls_secret = objects.get(("Secret", api_secret_name(zone)))
     credentials = _credentials(objects.get(("Secret", zone.auth_secret_name)), tls_secret)
     statefulset = objects.get(("StatefulSet", zone.name))
+    trust, trust_objects = await _ingress_trust(kube, zone, tls_secret, peers_secret)
     route = objects.get(("EndpointSlice", naming.leader_slice_name(zone.name)))
     observed = ObservedZone(
-        objects={key: _without_data(value) for key, value in objects.items()},
+        objects={key: _without_data(value) for key, value in objects.items()} | trust_objects,
+        ingress_trust=trust,
         authority=None
         if authority_secret is None
         else parse_authority(secret_data(authority_secret), _annotations(authority_secret)),
@@ -252,6 +256,34 @@ async def _public_certificate(kube: KubeApi, zone: OneZone) -> PublicCertificate
         return None
     secret = await read_secret(kube, zone, reference.name)
     return parse_public_certificate(reference.name, None if secret is None else secret_data(secret))
+async def _ingress_trust(
+    kube: KubeApi, zone: OneZone, *secrets: Manifest | None
+) -> tuple[IngressTrust, dict[ObjectKey, Manifest]]:
+    """Return how an Ingress can verify the servers, and the objects that exist for that.
+
+    The CAs are those of the first of ``secrets`` that has any. A zone without an Ingress reads
+    nothing.
+    """
+    if not _has_ingress(zone):
+        return IngressTrust(), {}
+    name, kind = naming.console_trust_name(zone.name), naming.TRANSPORT_KIND
+    objects: dict[ObjectKey, Manifest] = {}
+    if secret := await _get(kube, zone, ("Secret", name)):
+        data = {key: it for key, it in (secret.get("data") or {}).items() if key == _CAS}
+        objects["Secret", name] = _without_data(secret) | {"data": data}
+    has_traefik = True
+    try:
+        objects[kind, name] = {"kind": kind, **await kube.get(kind, zone.namespace, name)}
+    except NotFound as error:
+        has_traefik = not isinstance(error, KindUnknown)
+    authorities = next(filter(None, (secret_data(it).get(_CAS) for it in secrets)), b"")
+    return IngressTrust(authorities, has_traefik), objects
+
+
+def _has_ingress(zone: OneZone) -> bool:
+    """Return True if the console's Ingress is wanted, or may still exist."""
+    console = zone.status.console
+    return bool(zone.spec.console.ingress or (console and console.ingress))
 
 
 async def _tasks(kube: KubeApi, zone: OneZone) -> tuple[OneZoneTask, ...]:
@@ -309,12 +341,10 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
     """Return the kind and name of each object of the zone that is read by name."""
     name = zone.name
     policies = policy_names(name) if zone.spec.network_policy.enabled else ()
-    console = zone.status.console
-    has_ingress = zone.spec.console.ingress or (console and console.ingress)
     return [
         ("Secret", api_secret_name(zone)),
         *([("Secret", naming.bundle_secret_name(name))] if zone.is_unsealing else []),
-        *([(INGRESS, naming.console_name(name))] if has_ingress else []),
+        *([(INGRESS, naming.console_name(name))] if _has_ingress(zone) else []),
         *((POLICY, each) for each in policies),
         ("Secret", naming.authority_secret_name(name)),
         ("Secret", naming.peers_secret_name(name)),

@@ -1,5 +1,6 @@
 """The web console: a part of a OneZone's spec, and its address in the status."""
 
+from dataclasses import dataclass
 from typing import Annotated
 
 from pydantic import ConfigDict, Field
@@ -20,8 +21,8 @@ class ConsoleIngress(Model):
     """IngressClass, which allowed.ingressClasses must list; the cluster's default when absent."""
 
     tls_secret_ref: SecretReference | None = None
-    """Secret with the certificate for host, which allowed.secrets must list. Absent: browsers use
-    HTTP, unless the ingress controller has a certificate of its own."""
+    """Secret with the certificate for host, which allowed.secrets must list. Absent: the ingress
+    controller's default certificate. The console is never served over HTTP."""
 
     annotations: Annotated[StringMap, Field(max_length=32)] = Field(default_factory=dict)
     """Annotations of the Ingress. allowed.ingressAnnotations must list each. Traefik's service.*
@@ -52,3 +53,16 @@ class ConsoleStatus(Model):
     """Its address at the Ingress, or else inside the cluster."""
     ingress: str | None = None
     """Name of the Ingress, from before it is created until it is deleted."""
+
+
+@dataclass(frozen=True, slots=True)
+class IngressTrust:
+    """What the operator has observed about how an ingress controller can verify the servers.
+
+    Attributes:
+        authorities: the PEM certificates of the API's CAs; empty while there are none.
+        has_traefik: whether Traefik's kind ServersTransport is installed.
+    """
+
+    authorities: bytes = b""
+    has_traefik: bool = False

@@ -85,6 +85,7 @@ DERIVED = (
     Derived(naming.servers_service_name, ("Service",)),
     Derived(naming.leader_slice_name, ("EndpointSlice",)),
     Derived(naming.console_name, ("Service", "Ingress")),
+    Derived(naming.console_trust_name, ("Secret", naming.TRANSPORT_KIND)),
     Derived(naming.servers_policy_name, ("NetworkPolicy",)),
     Derived(naming.backups_policy_name, ("NetworkPolicy",)),
     Derived(naming.tls_secret_name, ("Secret", naming.CERTIFICATE_KIND)),

@@ -11,6 +11,7 @@ from typing import Any, Literal
 
 from onezone_operator.config import Allowed
 from onezone_operator.models.companions import ObservedCompanions
+from onezone_operator.models.console import IngressTrust
 from onezone_operator.models.keys import ObservedKeys
 from onezone_operator.models.nodes import NodeSelectorTerm, ObservedNode
 from onezone_operator.models.onezonebackup import OneZoneBackup
@@ -507,6 +508,7 @@ class ObservedZone:
         default_factory=dict, kw_only=True, compare=False, repr=False
     )
     public_certificate: PublicCertificate | None = field(default=None, kw_only=True)
+    ingress_trust: IngressTrust = field(default_factory=IngressTrust, kw_only=True)
     lacks_volume_right: bool = field(default=False, kw_only=True)
     data_migrations: tuple[str, ...] | None = field(default=(), kw_only=True)
 

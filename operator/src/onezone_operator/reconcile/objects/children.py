@@ -16,4 +16,5 @@ def plan_children(zone: OneZone, observed: ObservedZone, shape: Shape) -> Step |
 
 def plan_console(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Plan to apply the console's Service and Ingress if they differ, or return None."""
-    return plan_drift(zone, observed, build_console(zone, ready_only=wants_ready_only(observed)))
+    wanted = build_console(zone, observed.ingress_trust, ready_only=wants_ready_only(observed))
+    return plan_drift(zone, observed, wanted)

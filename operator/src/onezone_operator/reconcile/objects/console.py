@@ -14,14 +14,23 @@ from onezone_operator.resources.metadata import is_foreign
 
 
 def is_dispensable(zone: OneZone, key: ObjectKey) -> bool:
-    """Return True for the console's Service and Ingress, if the spec asks for no Ingress.
+    """Return True for the console's objects, if the spec asks for no Ingress.
 
     The zone then tolerates someone else's object of that name. The console is enabled by default,
     so a name clash must not block a zone that never asked for it.
     """
-    kind, name = key
-    is_console = kind in {"Service", INGRESS} and name == naming.console_name(zone.name)
-    return is_console and zone.spec.console.ingress is None
+    return zone.spec.console.ingress is None and key in (*_ingress_keys(zone), _service_key(zone))
+
+
+def _ingress_keys(zone: OneZone) -> tuple[ObjectKey, ...]:
+    """Return the objects of spec.console.ingress. The Ingress is last."""
+    trust = naming.console_trust_name(zone.name)
+    name = naming.console_name(zone.name)
+    return (naming.TRANSPORT_KIND, trust), ("Secret", trust), (INGRESS, name)
+
+
+def _service_key(zone: OneZone) -> ObjectKey:
+    return "Service", naming.console_name(zone.name)
 
 
 def wants_ready_only(observed: ObservedZone) -> bool:
@@ -37,13 +46,12 @@ def wants_ready_only(observed: ObservedZone) -> bool:
 
 
 def plan_spare_console(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to delete the Ingress or Service that spec.console no longer asks for, if any."""
+    """Plan to delete an object that spec.console no longer asks for, if there is one."""
     console = zone.spec.console
-    for kind, is_wanted in ((INGRESS, console.ingress is not None), ("Service", console.enabled)):
-        live = _own(zone, observed, kind)
-        if live is not None and not is_wanted and not live["metadata"].get("deletionTimestamp"):
-            metadata = live["metadata"]
-            return DeleteObject(kind, metadata["name"], metadata["uid"], "which is disabled")
+    spare = [] if console.ingress else list(_ingress_keys(zone))
+    for key in spare if console.enabled else (*spare, _service_key(zone)):
+        if (live := _own(zone, observed, key)) and not live["metadata"].get("deletionTimestamp"):
+            return DeleteObject(*key, live["metadata"]["uid"], "which is disabled")
     return None
 
 
@@ -51,11 +59,12 @@ def build_console_status(zone: OneZone, observed: ObservedZone) -> ConsoleStatus
     """Build ``status.console``, or return None if it would be empty.
 
     It has the URL of an enabled console once its Service or Ingress exists, and the Ingress's name
-    while that is wanted or still exists.
+    while that is wanted, or one of its objects still exists.
     """
     is_exposed = zone.spec.console.ingress is not None
-    is_there = _own(zone, observed, INGRESS if is_exposed else "Service") is not None
-    has_ingress = is_exposed or _own(zone, observed, INGRESS) is not None
+    keys = _ingress_keys(zone)
+    is_there = _own(zone, observed, keys[-1] if is_exposed else _service_key(zone)) is not None
+    has_ingress = is_exposed or any(_own(zone, observed, key) for key in keys)
     status = ConsoleStatus(
         url=console_url(zone) if zone.spec.console.enabled and is_there else None,
         ingress=naming.console_name(zone.name) if has_ingress else None,
@@ -63,7 +72,7 @@ def build_console_status(zone: OneZone, observed: ObservedZone) -> ConsoleStatus
     return None if status == ConsoleStatus() else status
 
 
-def _own(zone: OneZone, observed: ObservedZone, kind: str) -> Manifest | None:
-    """Return the console's object of this kind, or None if it is missing or not this zone's."""
-    live = observed.objects.get((kind, naming.console_name(zone.name)))
+def _own(zone: OneZone, observed: ObservedZone, key: ObjectKey) -> Manifest | None:
+    """Return one of the console's objects, or None if it is missing or not this zone's."""
+    live = observed.objects.get(key)
     return None if live is None or is_foreign(zone, live) else live
