@@ -28,6 +28,8 @@ ELSEWHERE = {
     ("certificates", "get"),
     ("certificates", "create"),
     ("certificates", "patch"),
+    # Only where Traefik's CRDs are installed.
+    *(("serverstransports", verb) for verb in ("get", "create", "patch", "delete")),
     # In test_refusals.py.
     ("events", "list"),
     ("resourcequotas", "list"),

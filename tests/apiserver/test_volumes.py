@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from lab.operatorlab.lab import Lab
+from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import wait_until
 
 SERVERS = 3
@@ -101,8 +101,7 @@ def test_pods_are_taken_up_again_as_they_are(lab: Lab):
         20,
     )
     assert all(
-        "deletionTimestamp" not in each["metadata"]
-        and owners(each) == {lab.zone("grows", "zone")["metadata"]["uid"]}
+        "deletionTimestamp" not in each["metadata"] and not owners(each)
         for each in items(lab, "grows", "persistentvolumeclaims")
     )
     assert condition(lab, "grows", "VolumesInSync")["status"] == "True"
@@ -138,3 +137,27 @@ def test_a_refusal_is_told_in_the_api_servers_words(lab: Lab):
         "told: no shrinking",
         30,
     )
+
+
+@pytest.mark.parametrize(
+    ("policy", "propagation", "is_kept"),
+    [("Retain", "Foreground", True), ("Delete", "Orphan", True), ("Delete", "Background", False)],
+)
+def test_volumes_and_keys_follow_the_policy_at_the_moment_of_deletion(
+    lab: Lab, policy: str, propagation: str, is_kept: bool
+):
+    namespace = f"deleted-{propagation.lower()}"
+    make(lab, namespace, {"persistentVolumeClaimRetentionPolicy": POLICY})
+    storage = {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": policy}}
+    lab.declare(namespace, "zone", replicas=SERVERS, storage=storage)
+    zone = f"{ZONES}/namespaces/{namespace}/onezones/zone"
+    lab.api.request("DELETE", f"{zone}?propagationPolicy={propagation}")
+    wait_until(lambda: not lab.api.find(zone), "gone: the OneZone", 90)
+    names = {
+        each["metadata"]["name"]
+        for plural in ("secrets", "persistentvolumeclaims")
+        for each in items(lab, namespace, plural)
+        if "deletionTimestamp" not in each["metadata"]
+    }
+    identity = {"zone-ca", "zone-auth", "zone-peers", "zone-ssh", "data-zone-0"}
+    assert names & identity == (identity if is_kept else set())

@@ -37,11 +37,19 @@ def page(controller: traefik.Traefik) -> Iterator[Page]:
         yield chromium.new_page(ignore_https_errors=True)
 
 
-def exposed(namespace: str, replicas: int, ingress: dict[str, Any], **spec: Any) -> onezones.Zone:
+def exposed(
+    namespace: str, controller: traefik.Traefik, replicas: int, ingress: dict[str, Any]
+) -> onezones.Zone:
+    """This Traefik has no CRDs, so a file gives it what the operator's ServersTransport would."""
     manifest = onezones.example("console")
-    manifest["spec"]["console"]["ingress"] |= {"className": "traefik", **ingress}
-    manifest["spec"] |= spec
-    return onezones.make(namespace, manifest, replicas)
+    own = {"className": "traefik", "annotations": {TRANSPORT: "zone@file"}}
+    manifest["spec"]["console"]["ingress"] |= own | ingress
+    zone = onezones.make(namespace, manifest, replicas)
+    zone.wait_until_reconciled()
+    authority = https.secret(zone, f"{zone.name}-console-ca")["ca.crt"].decode()
+    transport = {"serverName": f"{zone.name}.{namespace}.svc", "rootCAs": [authority]}
+    controller.configure(serversTransports={"zone": transport})
+    return zone
 
 
 def log_in(page: Page, zone: onezones.Zone) -> Visit:
@@ -71,7 +79,7 @@ def test_keys_reach_a_guest_also_after_every_server_has_restarted(
     )  # fmt: skip
     secret = ("secret", "tls", "onezone-console-tls", "--cert", certificate, "--key", key)
     kube.kubectl("-n", namespace, "create", *secret)
-    zone = exposed(namespace, 3, {})
+    zone = exposed(namespace, controller, 3, {})
     with with_hosts(zone, tmp_path) as cloud:
         template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
         template = template.replace('"$NAME"', f'"$NAME", START_SCRIPT_BASE64="{SHELL_ON_SCREEN}"')
@@ -105,17 +113,13 @@ def is_ready(zone: onezones.Zone, server: str) -> bool:
     return kube.is_ready(kube.kubectl_json("-n", zone.namespace, "get", "pod", server))
 
 
-def test_traefik_verifies_servers_that_use_tls(
+def test_without_a_secret_the_console_is_served_only_with_the_default_certificate(
     namespace: str, controller: traefik.Traefik, page: Page
 ) -> None:
-    """The browser uses HTTP here, which the servers must learn from the proxy's headers."""
-    ingress = {"tlsSecretRef": None, "annotations": {TRANSPORT: "zone@file"}}
-    zone = exposed(namespace, 1, ingress, tls={"enabled": True})
-    authority = https.secret(zone, f"{zone.name}-tls")["ca.crt"].decode()
-    transport = {"serverName": f"{zone.name}.{namespace}.svc", "rootCAs": [authority]}
-    controller.configure(serversTransports={"zone": transport})
+    zone = exposed(namespace, controller, 1, {"tlsSecretRef": None})
     visit = log_in(page, zone)
-    assert visit.url == f"http://{HOST}/console/"
+    assert visit.url == f"https://{HOST}/console/"
     visit.go("zone", f"{zone.name}-0")
     assert visit.received
     assert visit.faults == []
+    assert status_of(page, f"http://{HOST}/console/") == 404

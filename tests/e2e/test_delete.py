@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.e2e import kube, onezones, timeouts
+from tests.e2e import https, kube, onezones, timeouts
 from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(480)
@@ -15,9 +15,11 @@ KINDS = (
 
 
 def leftovers(namespace: str, zone: str) -> set[str]:
-    """Everything in the namespace that bears the zone's name."""
+    """Everything in the namespace that bears the zone's name, except what its backups need."""
     listed = kube.kubectl("-n", namespace, "get", ",".join(KINDS), "-o", "name").split()
-    return {item for item in listed if zone in item.partition("/")[2]}
+    listed = [item for item in listed if "-take-" not in item]
+    backups = {f"persistentvolumeclaim/onezone-{zone}-backups", f"secret/onezone-{zone}-sealing"}
+    return {item for item in listed if zone in item.partition("/")[2]} - backups
 
 
 @pytest.mark.parametrize("policy", ["Retain", "Delete"])
@@ -26,6 +28,7 @@ def test_nothing_is_left_but_what_the_policy_keeps(namespace: str, policy: str) 
     manifest = onezones.example("one-server")
     manifest["spec"]["storage"]["persistentVolumeClaimRetentionPolicy"] = {"whenDeleted": policy}
     zone = onezones.make(namespace, manifest, 1)
+    authority = https.secret(zone, f"{zone.name}-ca")
     with Writer(zone) as writer:
         writer.wait_for_writes(10, timeouts.FAILOVER)
     kube.kubectl(
@@ -44,4 +47,5 @@ def test_nothing_is_left_but_what_the_policy_keeps(namespace: str, policy: str) 
     kube.step(f"  left: {sorted(leftovers(namespace, zone.name))}")
     if policy == "Retain":
         again = onezones.make(namespace, manifest, 1)
+        assert https.secret(again, f"{again.name}-ca") == authority
         assert writer.acknowledged.items() <= again.documents(f"{again.name}-0").items()

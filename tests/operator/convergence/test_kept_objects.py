@@ -21,7 +21,13 @@ async def test_new_and_existing_zones_get_the_annotations_and_no_server_restarts
     world = World()
     world.declare(replicas=1)
     await converge(world, 60)
-    assert ownerless(world).keys() == {"zone-auth", "zone-ssh", "data-zone-0"}
+    assert ownerless(world).keys() == {
+        "zone-auth",
+        "zone-ssh",
+        "zone-ca",
+        "zone-peers",
+        "data-zone-0",
+    }
     for marks in ownerless(world).values():
         assert marks.pop(SYNC) == "Prune=false,Delete=false"
         assert marks.pop(COMPARE) == "IgnoreExtraneous"
@@ -31,6 +37,8 @@ async def test_new_and_existing_zones_get_the_annotations_and_no_server_restarts
     await converge(world, 20)
     assert {name: (it[SYNC], it[COMPARE]) for name, it in ownerless(world).items()} == {
         "zone-auth": ("Prune=false,Delete=false", "IgnoreExtraneous"),
+        "zone-ca": ("Prune=false,Delete=false", "IgnoreExtraneous"),
+        "zone-peers": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "zone-ssh": ("Prune=confirm", "IgnoreExtraneous"),
         "data-zone-0": ("Prune=false,Delete=false", "IgnoreExtraneous"),
     }

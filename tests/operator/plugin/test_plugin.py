@@ -280,7 +280,7 @@ async def test_console_opens_the_ingress(run, server):
     for _ in range(2):
         await server.world.run_pass()
     answer = await run("console", "zone", "--no-browser")
-    assert (answer.exit_code, answer.stdout) == (0, "http://cloud.example/console/\n")
+    assert (answer.exit_code, answer.stdout) == (0, "https://cloud.example/console/\n")
 
 
 async def test_console_says_why_there_is_none(run, server):

@@ -88,7 +88,7 @@ def test_paused_zone_is_left_alone():
 
 def test_new_zone_gets_an_authority_with_a_new_uuid():
     zone = build_zone(status={"bootstrapped": False, "zoneUUID": None})
-    observed = replace(build_observed(zone), authority=None, objects={})
+    observed = replace(build_observed(zone), authority=None, objects={}, peers=ObservedPeers())
     assert step_of(zone, observed) == CreateAuthority(None, bootstrapped=False)
 
 
