@@ -37,9 +37,6 @@ spec:
             - message: 'replicas must be odd (1, 3, 5, 7 or 9): an even number of servers survives no
                 more failures than one server less; set allowEven to use it anyway'
               rule: self.allowEven || self.replicas % 2 == 1
-            - message: 'bootstrap cannot be changed: it is how the zone began'
-              rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap
-                == oldSelf.bootstrap || has(self.bootstrap.__import__) && has(oldSelf.bootstrap.__import__))
             - message: 'standby cannot be added to an existing zone: create a new OneZone'
               rule: '!has(self.standby) || has(oldSelf.standby)'
             - message: spec takes only one of standby and bootstrap
@@ -328,10 +325,9 @@ spec:
                     properties:
                       whenDeleted:
                         default: Retain
-                        description: 'When the OneZone is deleted. Retain also keeps the Secret with oneadmin''s
-                          credentials, and a new OneZone with the same name uses the volumes again. After
-                          a change, wait until the zone is Reconciled before you delete it: until then,
-                          the former value applies.'
+                        description: When the OneZone is deleted. Retain also keeps the zone's CA, keys
+                          and login, and a new OneZone with the same name uses them again. With Delete,
+                          the deletion waits for the operator. Backups stay in either case.
                         enum:
                         - Retain
                         - Delete
@@ -593,8 +589,8 @@ spec:
                           default when absent.
                       tlsSecretRef:
                         description: 'Secret with the certificate for host, which allowed.secrets must
-                          list. Absent: browsers use HTTP, unless the ingress controller has a certificate
-                          of its own.'
+                          list. Absent: the ingress controller''s default certificate. The console is
+                          never served over HTTP.'
                         required:
                         - name
                         type: object
@@ -3571,8 +3567,8 @@ spec:
                         minLength: 1
                         type: string
               bootstrap:
-                description: What a new zone starts from; empty when absent. Only the fields of import
-                  can be changed later.
+                description: What a new zone starts from; empty when absent. It can be removed once the
+                  zone has a database. Only the fields of import can be changed.
                 type: object
                 x-kubernetes-validations:
                 - message: bootstrap takes only one of restore and import
@@ -4634,6 +4630,13 @@ spec:
         - rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
           message: 'metadata.name must begin with a letter and hold only a-z, 0-9 and -: it is the name
             of a Service'
+        - rule: 'has(oldSelf.status.plan) && has(oldSelf.status.plan.waitingFor) && oldSelf.status.plan.waitingFor
+            in [''BackupsKept'', ''KeysKept'', ''VolumesKept''] || (has(self.spec.bootstrap) ? has(oldSelf.spec.bootstrap)
+            && (self.spec.bootstrap == oldSelf.spec.bootstrap || has(self.spec.bootstrap.__import__) &&
+            has(oldSelf.spec.bootstrap.__import__)) : !has(oldSelf.spec.bootstrap) || has(oldSelf.status.bootstrapped)
+            && oldSelf.status.bootstrapped)'
+          message: 'bootstrap cannot be changed: it is how the zone began. Remove it once the zone has
+            a database'
     subresources:
       status: {}
       scale:

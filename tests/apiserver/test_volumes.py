@@ -19,7 +19,8 @@ POLICY = {"whenDeleted": "Delete", "whenScaled": "Delete"}
 def operator(lab: Lab) -> Iterator[None]:
     lab.make_storage_class("growing", expandable=True)
     lab.make_storage_class("fixed", expandable=False)
-    process = lab.operator("volumes", namespaces="grows,refuses")
+    deleted = "deleted-foreground,deleted-orphan,deleted-background"
+    process = lab.operator("volumes", namespaces=f"grows,refuses,{deleted}")
     yield
     lab.end(process)
 

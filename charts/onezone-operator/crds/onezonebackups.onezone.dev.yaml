@@ -378,6 +378,10 @@ spec:
                 maxLength: 253
                 type: string
                 description: UUID of the zone.
+              history:
+                maxLength: 253
+                type: string
+                description: The zone's history, which changes with each restore or rebuild.
               index:
                 type: integer
                 description: The last log entry in it.

@@ -246,6 +246,15 @@
   - patch
   - delete
 - apiGroups:
+  - traefik.io
+  resources:
+  - serverstransports
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
   - cert-manager.io
   resources:
   - certificates

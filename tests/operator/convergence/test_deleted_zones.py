@@ -9,11 +9,11 @@ from onezone_operator import naming
 from onezone_operator.errors import OperatorError
 from onezone_operator.models.inventory import VOLUME
 from onezone_operator.resources.metadata import build_owner
-from tests.operator.support.profiles import CLAIM, PROFILE, SECRET, production_zone, sync
+from tests.operator.support.profiles import CLAIM, SECRET, plain_zone, sync
 from tests.operator.support.sealing import KEY_REFERENCE
 from tests.operator.support.settling import settle
 
-SPEC = {"replicas": 1, "backup": {"retention": {"last": 1}}, **PROFILE}
+SPEC = {"replicas": 1, "backup": {"retention": {"last": 1}}}
 IDENTITY = {"zone-auth", "zone-ca", "zone-peers", "zone-ssh"}
 DATA = "data-zone-0"
 DAY = 86400
@@ -27,7 +27,7 @@ def spec(policy):
 async def build(policy):
     """A zone at rest, with one backup."""
     if policy not in _BUILT:
-        _BUILT[policy] = pickle.dumps(await production_zone(**spec(policy)))
+        _BUILT[policy] = pickle.dumps(await plain_zone(**spec(policy)))
     return pickle.loads(_BUILT[policy])
 
 

@@ -25,6 +25,7 @@ async def test_new_and_existing_zones_get_the_annotations_and_no_server_restarts
         "zone-auth",
         "zone-ssh",
         "zone-ca",
+        "onezone-zone-sealing",
         "zone-peers",
         "data-zone-0",
     }
@@ -39,6 +40,7 @@ async def test_new_and_existing_zones_get_the_annotations_and_no_server_restarts
         "zone-auth": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "zone-ca": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "zone-peers": ("Prune=false,Delete=false", "IgnoreExtraneous"),
+        "onezone-zone-sealing": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "zone-ssh": ("Prune=confirm", "IgnoreExtraneous"),
         "data-zone-0": ("Prune=false,Delete=false", "IgnoreExtraneous"),
     }

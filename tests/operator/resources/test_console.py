@@ -68,7 +68,7 @@ def test_an_ingress_without_a_secret_serves_only_https():
 @pytest.mark.parametrize("has_traefik", [False, True])
 async def test_controllers_verify_the_servers_with_the_ca_and_get_no_key(has_traefik):
     world = World(has_traefik=has_traefik)
-    world.declare(replicas=1, console=EXPOSED, tls={"enabled": True})
+    world.declare(replicas=1, console=EXPOSED)
     await settling.settle(world)
     annotations = world.objects["Ingress", "zone-console"]["metadata"]["annotations"]
     nginx = {key.rpartition("/proxy-ssl-")[2]: value for key, value in annotations.items()}

@@ -256,6 +256,8 @@ async def _public_certificate(kube: KubeApi, zone: OneZone) -> PublicCertificate
         return None
     secret = await read_secret(kube, zone, reference.name)
     return parse_public_certificate(reference.name, None if secret is None else secret_data(secret))
+
+
 async def _ingress_trust(
     kube: KubeApi, zone: OneZone, *secrets: Manifest | None
 ) -> tuple[IngressTrust, dict[ObjectKey, Manifest]]:

@@ -37,7 +37,9 @@ class SetFinalizer(Step):
 
     @property
     def sentence(self) -> str:
-        return f"{'Adding' if self.is_wanted else 'Removing'} the finalizer {naming.ZONE_FINALIZER}"
+        if self.is_wanted:
+            return f"Adding the finalizer {naming.ZONE_FINALIZER}"
+        return f"Removing the finalizer {naming.ZONE_FINALIZER}"
 
     def finalizers(self, zone: OneZone) -> list[str]:
         """Return all of the OneZone's finalizers after this step."""
