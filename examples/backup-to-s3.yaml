@@ -13,7 +13,6 @@ metadata:
   name: to-s3
 spec:
   replicas: 3
-  profile: Production
   storage:
     size: 1Gi
   backup:

@@ -15,7 +15,6 @@ metadata:
   name: nightly
 spec:
   replicas: 3
-  profile: Production
   storage:
     size: 1Gi
   backup:

@@ -6,7 +6,6 @@ metadata:
   name: visible
 spec:
   replicas: 3
-  profile: Production
   # Where the ingress controller's pods are, so that the zone sees each browser's own address.
   trustedProxies: [10.244.8.0/24]
   console:

@@ -7,7 +7,7 @@ metadata:
   name: large
 spec:
   replicas: 5
-  profile: Production
+  profile: Production # deletes old records: see 'kubectl explain onezone.spec.profile'
   storage:
     size: 1Gi
     persistentVolumeClaimRetentionPolicy:

@@ -6,8 +6,6 @@ metadata:
   name: moved
 spec:
   replicas: 3
-  profile: Production
-  retention: {} # keeps the imported history; without this line, the profile deletes old records
   bootstrap:
     import:
       storage:

@@ -6,7 +6,6 @@ metadata:
   name: floating
 spec:
   replicas: 3
-  profile: Production
   storage:
     size: 1Gi
   endpoint:

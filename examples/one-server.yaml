@@ -6,6 +6,5 @@ metadata:
   name: single
 spec:
   replicas: 1
-  profile: Production
   storage:
     size: 1Gi

@@ -6,7 +6,6 @@ metadata:
   name: zone
 spec:
   replicas: 3
-  profile: Production
   fireEdge:
     image: registry.example.org/fireedge:7.4.0
     settings:

@@ -5,7 +5,6 @@ metadata:
   name: zone
 spec:
   replicas: 3
-  profile: Production
   tenantNamespaces: [alice, bob] # see ../tenants
   storage:
     size: 1Gi

@@ -35,7 +35,7 @@ ELSEWHERE = {
     ("resourcequotas", "list"),
     # In tests/e2e/test_among_other_tools.py.
     ("jobs", "delete"),
-    # In tests/e2e/test_production_profile.py.
+    # In tests/e2e/test_defaults.py.
     ("persistentvolumeclaims", "create"),
     # In test_placement.py.
     ("persistentvolumes", "get"),

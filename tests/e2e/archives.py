@@ -4,14 +4,12 @@ import json
 from datetime import UTC, datetime
 from typing import Any
 
-import pyone
-
-from tests.e2e import kube, onezones
+from tests.e2e import kube, onezones, trust
 
 
 def write(zone: onezones.Zone, name: str) -> datetime:
     """Allocate a document, and return a time after that."""
-    client = pyone.OneServer(zone.url(), session=zone.session())
+    client = trust.one(zone.url(), zone.session())
     client.document.allocate(f'NAME="{name}"', onezones.DOCUMENT_TYPE)
     return datetime.now(UTC)
 

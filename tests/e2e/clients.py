@@ -17,7 +17,7 @@ import xmlrpc.client
 from collections import Counter
 from typing import Any, Self
 
-from tests.e2e import kube, onezones, timeouts
+from tests.e2e import kube, onezones, timeouts, trust
 
 CONNECT_SECONDS = 0.5
 """Shorter than TCP's own second before it repeats a lost first packet."""
@@ -39,6 +39,7 @@ class Connection:
         parts = urllib.parse.urlsplit(url)
         self._host, self._port, self._path = parts.hostname or "", parts.port, parts.path
         self._session = session
+        self._context = trust.context(url)
         self._http: http.client.HTTPConnection | None = None
 
     def call(self, method: str, *arguments: Any) -> Any:
@@ -51,6 +52,10 @@ class Connection:
                 )
                 self._http.connect()
                 self._http.sock.settimeout(ANSWER_SECONDS)
+                if self._context is not None:
+                    self._http.sock = self._context.wrap_socket(
+                        self._http.sock, server_hostname=self._host
+                    )
             self._http.request("POST", self._path, body, {"Content-Type": "text/xml"})
             response = self._http.getresponse()
             text = response.read()

@@ -33,7 +33,7 @@ def address(zone: onezones.Zone) -> str:
 
 def url(zone: onezones.Zone) -> str:
     """The zone's calls at its floating address."""
-    return f"http://{address(zone)}:{onezones.API_PORT}/RPC2"
+    return zone.url_at(address(zone), onezones.API_PORT)
 
 
 def client(zone: onezones.Zone) -> clients.RetryingClient:

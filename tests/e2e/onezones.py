@@ -8,7 +8,7 @@ from typing import Any
 
 import yaml
 
-from tests.e2e import apis, kube, timeouts
+from tests.e2e import apis, kube, timeouts, trust
 
 API_PORT, ADMIN_PORT = 2633, 2636
 STATUS_SECONDS = 5
@@ -201,7 +201,7 @@ class Zone:
         return base64.b64decode(secret["data"]["one_auth"]).decode().strip()
 
     def share_key(self) -> dict[str, Any]:
-        """Return the spec that gives a zone restored from a plain backup this one's one_key."""
+        """Return the spec that gives a restored zone this one's one_key."""
         peers = kube.kubectl_json("-n", self.namespace, "get", "secret", f"{self.name}-peers")
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "onezone-restored"}}
         secret["data"] = {"one_key": peers["data"]["one_key"]}
@@ -213,7 +213,17 @@ class Zone:
         service = kube.kubectl_json("-n", self.namespace, "get", "service", self.name)
         ports = {port["name"]: port for port in service["spec"]["ports"]}
         port = ports.get("api", service["spec"]["ports"][0])["nodePort"]
-        return f"http://{kube.node_address(kube.entry_node())}:{port}/RPC2"
+        return self.url_at(kube.node_address(kube.entry_node()), port)
+
+    def url_at(self, host: str, port: int) -> str:
+        """The API's URL at an address. The clients of ``trust`` then know the zone's CA."""
+        found = self.get()
+        url = f"{found['status']['tls']['scheme']}://{host}:{port}/RPC2"
+        if url.startswith("http:"):  # a zone of 0.7
+            return url
+        name = found["spec"].get("tls", {}).get("secretRef", {"name": f"{self.name}-tls"})["name"]
+        secret = kube.kubectl_json("-n", self.namespace, "get", "secret", name)
+        return trust.learn(url, base64.b64decode(secret["data"]["ca.crt"]))
 
     def python(self, server: str, script: str) -> str:
         """Run a program in a server's pod."""
@@ -255,14 +265,10 @@ def shown_example(name: str) -> dict[str, Any]:
 
 
 def example(name: str) -> dict[str, Any]:
-    """A manifest of examples/ without its profile, so that a test turns on only what it needs."""
+    """A manifest of examples/ without a retention, and without backups unless it configures any."""
     manifest = shown_example(name)
-    spec = manifest["spec"]
-    spec.pop("profile", None)
-    if "tls" in spec:
-        spec["tls"]["enabled"] = True
-    if name in {"three-servers", "tls"}:
-        spec["protectCredentials"] = True
+    manifest["spec"].pop("profile", None)
+    manifest["spec"].setdefault("backup", {"suspend": True})
     return manifest
 
 
@@ -272,6 +278,8 @@ def declare(namespace: str, manifest: dict[str, Any], replicas: int) -> Zone:
     manifest["spec"]["replicas"] = replicas
     endpoint = manifest["spec"].setdefault("endpoint", {"type": "NodePort"})
     endpoint.pop("nodePort", None)  # zones beside each other cannot share the example's port
+    tls = manifest["spec"].setdefault("tls", {})
+    tls.setdefault("ipAddresses", [kube.node_address(kube.entry_node())])
     kube.apply(manifest, "-n", namespace)
     return Zone(namespace, manifest["metadata"]["name"])
 

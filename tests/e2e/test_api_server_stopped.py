@@ -55,8 +55,8 @@ class Server:
         """Write through this server; the answer."""
         body = CALL.format(session=session, name=name, kind=onezones.DOCUMENT_TYPE)
         return kube.run(
-            "docker", "exec", "-i", self.node, "curl", "-s", "-m", "5", "--data-binary", "@-",
-            "-H", "Content-Type: text/xml", f"http://{self.address}:{onezones.API_PORT}/RPC2",
+            "docker", "exec", "-i", self.node, "curl", "-sk", "-m", "5", "--data-binary", "@-",
+            "-H", "Content-Type: text/xml", f"https://{self.address}:{onezones.API_PORT}/RPC2",
             stdin=body,
         )  # fmt: skip
 

@@ -6,9 +6,7 @@ import hashlib
 import json
 from typing import Any
 
-import pyone
-
-from tests.e2e import buckets, kube, onezones, timeouts
+from tests.e2e import buckets, kube, onezones, timeouts, trust
 from tests.e2e.onezonebackups import backup, wait_until_taken
 from tests.e2e.writer import Writer
 from tests.e2e.zones_with_buckets import (
@@ -80,7 +78,7 @@ def test_a_zone_goes_into_a_bucket_and_another_comes_out(
 
     with Writer(zone) as writer:
         writer.wait_for_writes(100, timeouts.FAILOVER)
-    client = pyone.OneServer(zone.url(), session=zone.session())
+    client = trust.one(zone.url(), zone.session())
     client.user.allocate("ada", "a-password-of-hers", "")
     ask(namespace, "now")
     taken = wait_until_taken(namespace, "now")

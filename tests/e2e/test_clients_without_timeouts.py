@@ -35,9 +35,10 @@ REFUSED = {
 when nobody answers its ARP requests. Nothing was sent: it may try again."""
 
 CLIENT = f"""
-import json, socket, sys, threading, time, xmlrpc.client
+import json, socket, ssl, sys, threading, time, xmlrpc.client
 host, session = json.loads(sys.stdin.readline())
-waiting = socket.create_connection((host, {onezones.API_PORT}))
+context = ssl._create_unverified_context()  # What is tested is TCP.
+waiting = context.wrap_socket(socket.create_connection((host, {onezones.API_PORT})))
 waiting.sendall(b"POST /RPC2 HTTP/1.1\\r\\nHost: one\\r\\nContent-Length: 1000\\r\\n\\r\\n")
 print("waiting", flush=True)
 sys.stdin.readline()
@@ -54,7 +55,8 @@ def call(number):
     time.sleep(number * {EVERY_SECONDS})
     since = time.monotonic()
     try:
-        server = xmlrpc.client.ServerProxy(f"http://{{host}}:{onezones.API_PORT}/RPC2")
+        url = f"https://{{host}}:{onezones.API_PORT}/RPC2"
+        server = xmlrpc.client.ServerProxy(url, context=context)
         tell("call", since, "ok" if server.one.zone.raftstatus(session)[0] else "refused")
     except Exception as error:
         tell("call", since, repr(error))

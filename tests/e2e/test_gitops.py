@@ -158,23 +158,6 @@ def test_change(tool: Tool) -> None:
     assert tool.drift() == []
 
 
-def test_seal_lasts(tool: Tool, tmp_path: Path) -> None:
-    said, lines = advised("seal", ZONE.name, "--new-key", tmp_path / "key")
-    assert f"{tool.NAME} manages OneZone zone. A sync keeps spec.sealing" in said
-    change(tool)
-    assert ZONE.get()["spec"]["sealing"] == lines["spec"]["sealing"]
-    assert tool.drift() == []
-    change(tool, **lines["spec"])
-
-    for name in ("second", "third"):
-        said, other = advised("seal", ZONE.name, "--new-key", tmp_path / name, "--replace")
-        assert other["spec"] != lines["spec"]
-        change(tool)
-        assert ZONE.get()["spec"]["sealing"] == lines["spec"]["sealing"]
-    # Flux skips an apply that changes no value, so only the revert has recorded what Git sets.
-    assert f"the next sync by {tool.NAME} reverts spec.sealing" in said
-
-
 def test_known_hosts_last(tool: Tool) -> None:
     assert advised("known-hosts", ZONE.name, "--add", "-", stdin=HOST_KEY) == ("", {})
     change(tool)
@@ -241,29 +224,18 @@ def test_fence_lasts_unless_git_differs(tool: Tool) -> None:
     assert fenced() == []
 
 
-def test_profile(tool: Tool, tmp_path: Path) -> None:
-    def turned_off(note: str, **spec: Any) -> list[str]:
-        manifest = onezones.shown_example("one-server")
-        manifest["metadata"]["annotations"] = {"example.org/note": note}
-        manifest["spec"] |= spec
-        tool.repository.write("zones/single.yaml", manifest)
-        tool.sync("zones")
-        tool.wait_until("zones", "Healthy")
-        assert tool.drift() == []
-        return list(SINGLE.get()["status"]["profile"]["turnedOff"])
-
+def test_an_exported_false_has_no_effect(tool: Tool, tmp_path: Path) -> None:
+    manifest = onezones.shown_example("one-server")
+    manifest["spec"] |= {"tls": {"enabled": False}, "protectCredentials": False}
     (tool.repository.folder / "zones" / "zone.yaml").unlink()
-    assert turned_off("first", protectCredentials=False) == ["protectCredentials"]
-    assert SINGLE.get()["status"]["tls"]["scheme"] == "https"
+    tool.repository.write("zones/single.yaml", manifest)
+    tool.sync("zones")
+    tool.wait_until("zones", "Healthy")
+    status = SINGLE.get()["status"]
+    assert (status["tls"]["scheme"], status["credentials"]["state"]) == ("https", "protected")
     assert advised("take-key", SINGLE.name, tmp_path / "key") == ("", {})
-    # The API server fills in false, so Flux sees nothing to apply until something else changes.
-    assert turned_off("first") == (["protectCredentials"] if isinstance(tool, Flux) else [])
-    turned_off("second")
-    kube.wait_until(
-        "the credentials are protected",
-        lambda: SINGLE.get()["status"]["profile"]["turnedOff"] == [],
-        timeouts.STEP,
-    )
+    tool.sync("zones")
+    assert tool.drift() == []
     assert secret("onezone-single-sealing").keys() == {"sealing_key"}
 
 

@@ -2,7 +2,7 @@
 
 from base64 import b64encode
 
-from tests.e2e import kube, onezones, policing, stand_ins, timeouts
+from tests.e2e import https, kube, onezones, policing, stand_ins, timeouts
 
 pytestmark = timeouts.limit(600)
 
@@ -12,8 +12,9 @@ session = open(os.environ["ONE_AUTH"]).read().strip()
 one = xmlrpc.client.ServerProxy("http://127.0.0.1:{onezones.API_PORT}/RPC2").one
 """
 SUBSCRIBE = r"""
-import xmlrpc.client, zmq
-one = xmlrpc.client.ServerProxy("http://hooked:2633/RPC2").one
+import ssl, xmlrpc.client, zmq
+trusted = ssl.create_default_context(cadata={authority!r})
+one = xmlrpc.client.ServerProxy("https://hooked:2633/RPC2", context=trusted).one
 with zmq.Context() as context, context.socket(zmq.SUB) as events:
     events.linger = 0
     events.subscribe("EVENT STATE VM/HOLD")
@@ -32,7 +33,8 @@ def test_hooks_and_events_follow_the_leader(namespace: str) -> None:
 
     def expect_event_and_run() -> None:
         command = ("-n", namespace, "exec", "-i", "subscriber", "--", "python3", "-")
-        script = SUBSCRIBE.format(session=zone.session())
+        authority = https.secret(zone, "hooked-tls")["ca.crt"].decode()
+        script = SUBSCRIBE.format(session=zone.session(), authority=authority)
         kube.wait_until(
             "an event arrives",
             lambda: "VM/HOLD" in kube.kubectl(*command, stdin=script),

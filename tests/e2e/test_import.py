@@ -1,7 +1,6 @@
 """A zone starts from OpenNebula's database on a PVC, in S3 or in MariaDB, once that is approved."""
 
 import base64
-import xmlrpc.client
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +9,7 @@ import pytest
 from lab import mariadb
 from lab.opennebula import Database
 from lab.processes import free_ports
-from tests.e2e import buckets, kube, onezones, policing, timeouts
+from tests.e2e import buckets, kube, onezones, policing, timeouts, trust
 from tests.e2e.onezonebackups import CLAIM
 
 pytestmark = timeouts.limit(900)
@@ -67,7 +66,7 @@ def activated(zone: onezones.Zone) -> str:
 def check_imported(zone: onezones.Zone, replicas: int) -> None:
     zone.wait_until_ready(replicas, timeouts.ZONE_READY * 2)
     assert (zone.get()["status"]["import"]["phase"], activated(zone)) == ("Imported", "False")
-    with xmlrpc.client.ServerProxy(zone.url()) as api:
+    with trust.proxy(zone.url()) as api:
         assert "<NAME>alice</NAME>" in str(api.one.user.info("alice:secret", -1))
         assert "<NAME>web</NAME>" in str(api.one.vm.info(zone.session(), 0))
         assert "hidden" in str(api.one.host.info(zone.session(), 0, True))

@@ -1,13 +1,12 @@
 """Users of a real directory log in at the leader and at a follower, over TLS."""
 
-import xmlrpc.client
 from pathlib import Path
 
 import yaml
 
 from lab import slapd
 from oned.api.logins.ldap.client import ldap3
-from tests.e2e import buckets, kube, onezones, timeouts
+from tests.e2e import buckets, kube, onezones, timeouts, trust
 
 pytestmark = timeouts.limit(600)
 
@@ -44,7 +43,7 @@ def test_a_login_creates_its_user(nodes: None, namespace: str, tmp_path: Path) -
         manifest["spec"]["ldap"] = {"secretRef": {"name": "onezone-ldap"}}
         zone = onezones.make(namespace, manifest, 3)
 
-        with xmlrpc.client.ServerProxy(zone.url()) as api:
+        with trust.proxy(zone.url()) as api:
             assert "couldn't be authenticated" in str(api.one.user.info("alice:wrong", -1))
             assert "<NAME>alice</NAME>" in str(api.one.user.info("alice:secret", -1))
         kube.step("a first login at a follower")

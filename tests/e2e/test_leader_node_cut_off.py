@@ -22,7 +22,7 @@ def write_in_isolation(zone: onezones.Zone, node: str, address: str) -> str:
     """Write to the isolated server from its own node, which is all that can still reach it."""
     body = ALLOCATE.format(session=zone.session(), name=STRAY, kind=onezones.DOCUMENT_TYPE)
     command = (
-        f"curl -s -m 10 -H 'Content-Type: text/xml' --data-binary @- http://{address}:2633/RPC2"
+        f"curl -sk -m 10 -H 'Content-Type: text/xml' --data-binary @- https://{address}:2633/RPC2"
     )
     try:
         return kube.run("docker", "exec", "-i", node, "sh", "-c", command, stdin=body)

@@ -1,11 +1,10 @@
 """Each server of a OneZone keeps the zone's rows in a schema of a real MariaDB."""
 
-import xmlrpc.client
 from typing import Any
 
 from lab import mariadb
 from lab.processes import BenchmarkError, free_ports
-from tests.e2e import buckets, kube, onezones, timeouts
+from tests.e2e import buckets, kube, onezones, timeouts, trust
 
 pytestmark = timeouts.limit(900)
 
@@ -18,7 +17,7 @@ def write_and_compare(zone: onezones.Zone, server: mariadb.MariaDB, replicas: in
 
     def write() -> Any:
         try:
-            with xmlrpc.client.ServerProxy(zone.url()) as api:
+            with trust.proxy(zone.url()) as api:
                 answer: Any = api.one.document.allocate(
                     zone.session(), "NAME=row", onezones.DOCUMENT_TYPE
                 )

@@ -9,7 +9,7 @@ import re
 import shlex
 import shutil
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -31,6 +31,7 @@ pytestmark = [timeouts.limit(600), pytest.mark.alone]
 PAGE = (kube.ROOT / "docs" / "how-to" / "upgrade.md").read_text()
 NEWER = "0.8.999"
 AUDIT_DAYS = 7
+SAFE = ("HTTPS", "protected")
 MARK = "example.org/upgrade"
 """An annotation of the leader Service, that the spec asks for."""
 WHERE = ("-n", clusters.NAMESPACE)
@@ -220,40 +221,44 @@ def versions(zone: onezones.Zone) -> set[tuple[str, int]]:
     return {(each["version"][:3], each["level"]["zone"]) for each in reports}
 
 
-def switch_to_https(zone: onezones.Zone) -> https.Client:
-    """Follow docs/how-to/tls.md under clients that repeat no call. Return the one with HTTPS."""
-    page = (kube.ROOT / "docs" / "how-to" / "tls.md").read_text()
-    both, only = (
-        json.loads(it)["spec"]
-        for it in re.findall(r"^kubectl patch .* '(.*)'$", page, re.MULTILINE)
-    )
-    both["tls"]["ipAddresses"] = [kube.node_address(kube.entry_node())]
+def upgrade_under_clients(zone: onezones.Zone, upgrade: Callable[[], None]) -> https.Client:
+    """Upgrade a zone whose level is held, and release that, under clients that repeat no call.
+
+    Return the one that has moved to HTTPS in between.
+    """
+    former = zone.url()
     with ExitStack() as stack:
         with Writer(zone) as plain:
-            kube.step("rolling to both protocols")
-            zone.patch(**both, audit={"days": AUDIT_DAYS})
+            upgrade()
             zone.wait_until_reconciled(timeouts.ZONE_READY * 2)
             assert zone.get()["status"]["tls"] == {"protocols": "Both", "scheme": "https"}
-            url = zone.url().replace("http://", "https://")
-            secure = stack.enter_context(https.Client(zone, url))
-            plain.wait_for_writes(20, timeouts.FAILOVER)
+            secure = stack.enter_context(https.Client(zone, zone.url()))
+            plain.wait_for_writes(https.CALLS_MIN, timeouts.STEP)
         assert not plain.errors
         plain.assert_nothing_lost()
-        kube.step("rolling to HTTPS only")
-        zone.patch(**only)
-        zone.wait_until_reconciled(timeouts.ZONE_READY * 2)
+        pods = State.of(zone).pods
+        zone.patch(updateStrategy={"holdLevel": False})
+        wait_until_upgraded(zone)
+        assert State.of(zone).pods == pods
     assert secure.errors == []
-    assert len(secure.written) >= https.CALLS_MIN
     pool = secure.call("one.documentpool.info", -2, -1, -1, onezones.DOCUMENT_TYPE)
     assert all(f"<NAME>{name}</NAME>" in pool for name in secure.written.values())
-    kube.wait_until(
-        "all endpoints of the zone have https",
-        lambda: "http://" not in secure.call("one.zone.info", 0),
-        timeouts.STEP,
-    )
-    with pytest.raises(clients.Refused, match="HTTP 400"):
-        clients.Connection(zone.url(), zone.session()).call("one.system.version")
+    with pytest.raises(clients.Refused):
+        clients.Connection(former, zone.session()).call("one.system.version")
     return secure
+
+
+def wait_until_upgraded(zone: onezones.Zone) -> None:
+    """Wait until the level has risen, and the zone has HTTPS and protected credentials."""
+
+    def is_safe() -> bool:
+        status = zone.get()["status"]
+        return (status["tls"]["protocols"], status["credentials"]["state"]) == SAFE
+
+    kube.wait_until("the zone has its protections", is_safe, timeouts.ZONE_READY * 2)
+    assert versions(zone) == {(TAG[:3], max(Level))}
+    fit = ("--for=condition=AllServersFit", f"--timeout={timeouts.FITNESS - 10}s")
+    kube.kubectl("-n", zone.namespace, "wait", *fit, f"onezone/{zone.name}")
 
 
 def check_audit(zone: onezones.Zone, written: set[int]) -> None:
@@ -275,10 +280,12 @@ def check_audit(zone: onezones.Zone, written: set[int]) -> None:
 def test_from_the_previous_release(namespace: str, release: str) -> None:
     """One zone follows the chart's image. The other names its own, and is left alone until then.
 
-    No call of a client that never retries fails. Afterwards the first zone is switched to HTTPS.
+    No call of a client that never retries fails. The first zone holds its level meanwhile.
     """
     manifest = onezones.example("three-servers")
-    following = onezones.declare(namespace, manifest | {"metadata": {"name": "following"}}, 3)
+    held = manifest["spec"] | {"updateStrategy": {"holdLevel": True}, "audit": {"days": AUDIT_DAYS}}
+    own = {"metadata": {"name": "following"}, "spec": held}
+    following = onezones.declare(namespace, manifest | own, 3)
     manifest["spec"]["image"] = f"{images.REPOSITORY}/oned:{release}.0"
     pinned = onezones.declare(namespace, manifest, 3)
     zones = (following, pinned)
@@ -287,13 +294,7 @@ def test_from_the_previous_release(namespace: str, release: str) -> None:
         assert versions(zone) == {(release, FLOOR)}
     state = State.of(pinned)
 
-    with ExitStack() as stack:
-        writers = {
-            zone: stack.enter_context(clients.RetryingClient(zone.url(), zone.session()))
-            for zone in zones
-        }
-        # This client repeats no call.
-        plain = stack.enter_context(Writer(following))
+    def upgrade() -> None:
         kube.step("upgrading the operator")
         upgrade_operator(clusters.CHART)
         # Until the new operator has the Lease, Reconciled is the former one's word.
@@ -302,28 +303,18 @@ def test_from_the_previous_release(namespace: str, release: str) -> None:
             lambda: following.get()["status"]["plan"]["step"] != "Nothing",
             timeouts.OPERATOR_READY,
         )
-        following.wait_until_reconciled(timeouts.ZONE_READY * 2)
+
+    with clients.RetryingClient(pinned.url(), pinned.session()) as writer:
+        check_audit(following, set(upgrade_under_clients(following, upgrade).written))
         assert image_of(following) == f"{images.REPOSITORY}/oned:{TAG}"
         pinned.wait_until_reconciled()
         kept = State.of(pinned)
         assert (kept.pods, kept.generation) == (state.pods, state.generation)
+    assert not writer.failed
 
-        kube.step("upgrading the pinned zone")
-        *patch, change = documented("kubectl patch")
-        change = change.replace("registry.example.org/onezone", images.REPOSITORY)
-        kube.run(*patch, change, "-n", namespace)
-        pinned.wait_until_reconciled(timeouts.ZONE_READY * 2)
-        risen = {(TAG[:3], max(Level))}
-        for zone, writer in writers.items():
-            kube.wait_until(
-                "the level has risen", lambda z=zone: versions(z) == risen, timeouts.STEP
-            )
-            writer.first_after(time.time(), timeouts.FAILOVER)
-            fit = ("--for=condition=AllServersFit", f"--timeout={timeouts.FITNESS - 10}s")
-            kube.kubectl("-n", namespace, "wait", *fit, f"onezone/{zone.name}")
-    assert not plain.errors
-    plain.assert_nothing_lost()
-    for zone, writer in writers.items():
-        assert not writer.failed
-        writer.assert_nothing_lost(zone)
-    check_audit(following, set(switch_to_https(following).written))
+    kube.step("upgrading the pinned zone")
+    *patch, change = documented("kubectl patch")
+    change = change.replace("registry.example.org/onezone", images.REPOSITORY)
+    kube.run(*patch, change, "-n", namespace)
+    wait_until_upgraded(pinned)
+    writer.assert_nothing_lost(pinned)

@@ -8,7 +8,7 @@ import pyone
 
 from lab import marketsite
 from oned.net import pki
-from tests.e2e import buckets, kube, onezones, timeouts
+from tests.e2e import buckets, kube, onezones, timeouts, trust
 
 pytestmark = timeouts.limit(600)
 
@@ -17,7 +17,7 @@ ANY_STATE = -2
 
 
 def connect(zone: onezones.Zone) -> pyone.OneServer:
-    return pyone.OneServer(zone.url(), session=zone.session())
+    return trust.one(zone.url(), zone.session())
 
 
 def expect_app(zone: onezones.Zone, name: str, endpoint: str) -> None:

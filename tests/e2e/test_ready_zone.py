@@ -33,7 +33,7 @@ def test_kubectl_get_tells_what_is_going_on(zone: onezones.Zone) -> None:
 
 
 def test_credentials_are_protected_and_oneadmin_can_be_reset(zone: onezones.Zone) -> None:
-    """The example sets spec.protectCredentials. The reset gives oneadmin the Secret's password."""
+    """The reset gives oneadmin the Secret's password."""
     assert zone.get()["status"]["credentials"] == {"state": "protected"}
     in_pod = ("-n", zone.namespace, "exec", zone.follower(), "--")
     assert "now has the password" in kube.kubectl(*in_pod, "oned", "reset-admin")

@@ -48,7 +48,7 @@ def test_a_copy_is_active_only_once_its_original_is_gone(policed: None, namespac
 
     beside = restore(namespace, "beside")
     message = wait_for(beside, "NotActivated")
-    assert f"answers at http://first-0.first-servers.{namespace}.svc" in message
+    assert f"answers at https://first-0.first-servers.{namespace}.svc" in message
 
     # In place, it finds its own server at the original's address.
     onezone(original, "restore", "first", "--backup", "now", "--confirm", "--no-wait")

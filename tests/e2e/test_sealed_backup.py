@@ -72,8 +72,8 @@ def make_original(namespace: str, storage: dict[str, Any], key: Path) -> onezone
         "-",
         stdin=f"kvm-1 {onezone(zone, 'ssh-key', 'first')}",
     )
-    onezone(zone, "seal", "first", "--new-key", key)
-    zone.patch(archive={"storage": storage, "encrypted": True, "intervalSeconds": 2})
+    onezone(zone, "take-key", "first", key)
+    zone.patch(archive={"storage": storage, "intervalSeconds": 2})
     zone.wait_until_reconciled()
     return zone
 
@@ -85,7 +85,7 @@ def test_a_zone_returns_in_an_empty_namespace_from_the_file_and_the_key(
     doomed = kube.make_namespace()
     store.make_secrets(doomed)
     lost = make_original(doomed, storage, key)
-    client = https.Client(lost, lost.url().replace("http:", "https:"))
+    client = https.Client(lost, lost.url())
     kube.wait_until("the zone answers", client.is_served, timeouts.STEP)
     client.call("one.hook.allocate", HOOK)
     client.call("one.user.allocate", "alice", "her-password", "core", [])
@@ -116,7 +116,7 @@ def test_a_zone_returns_in_an_empty_namespace_from_the_file_and_the_key(
     servers = kube.kubectl("-n", namespace, "get", "pods", *zone.pods(), "-o", "json")
     assert "onezone-recovery" not in servers
 
-    client.url = zone.url().replace("http:", "https:")  # It keeps its CA and its password.
+    client.url = zone.url()  # It keeps its CA and its password.
     kube.wait_until("the zone answers", client.is_served, timeouts.STEP)
     assert "02:42" in client.call("one.system.config")
     client.call("one.vm.allocate", "CPU=1\nMEMORY=64", True)

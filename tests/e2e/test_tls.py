@@ -25,7 +25,7 @@ def https_zone(namespace: str) -> tuple[onezones.Zone, str]:
         "authorityOverlapSeconds": OVERLAP_SECONDS,
     }
     zone = onezones.make(namespace, manifest, 3)
-    return zone, zone.url().replace("http://", "https://")
+    return zone, zone.url()
 
 
 def renew(zone: onezones.Zone, _client: Client) -> None:

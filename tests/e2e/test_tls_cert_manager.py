@@ -170,7 +170,7 @@ def test_certificates_of_cert_manager_are_rotated_with_no_failed_call(
         root[0].public_bytes(serialization.Encoding.PEM).strip()
     )
     before = state(zone)
-    with Client(zone, zone.url().replace("http://", "https://")) as client:
+    with Client(zone, zone.url()) as client:
         kube.step("renewal under a client that writes")
         renew(zone)
         assert len(client.written) >= CALLS_MIN

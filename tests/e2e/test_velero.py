@@ -19,7 +19,7 @@ MANIFEST = {
     "apiVersion": "onezone.dev/v1alpha1",
     "kind": "OneZone",
     "metadata": {"name": "zone"},
-    "spec": {"profile": "Production", "tls": {"allowHttp": True}},
+    "spec": {},
 }
 
 
@@ -39,7 +39,6 @@ class Saved:
             assert self.before.items() <= found.items()
             assert not set(self.after.values()) & set(found.values())
         assert keys(zone) == self.keys
-        assert not zone.get()["status"]["profile"].get("turnedOff")
 
 
 def keys(zone: onezones.Zone) -> dict[str, bytes]:

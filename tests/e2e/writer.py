@@ -12,9 +12,7 @@ import uuid
 from collections import Counter
 from typing import Self
 
-import pyone
-
-from tests.e2e import kube, onezones, timeouts
+from tests.e2e import kube, onezones, timeouts, trust
 
 PACE_SECONDS = 0.02
 """Between two writes: enough writes to be hit by any fault, few enough to leave the machine to
@@ -143,7 +141,7 @@ class _Hand:
     """Makes one call at a time in a thread of its own, so that a call that hangs can be left."""
 
     def __init__(self, url: str, session: str) -> None:
-        self._client = pyone.OneServer(url, session=session)
+        self._client = trust.one(url, session)
         self._names: queue.Queue[str | None] = queue.Queue(maxsize=1)
         self._answers: queue.Queue[tuple[str, int | Exception]] = queue.Queue(maxsize=1)
         threading.Thread(target=self._work, daemon=True).start()

@@ -7,7 +7,6 @@ from dataclasses import replace
 import pytest
 
 from onezone_operator import naming
-from onezone_operator.errors import ZoneError
 from onezone_operator.kube.authority import create_authority, issue_api_certificate
 from onezone_operator.resources.configuration import build_oned_conf
 from onezone_operator.resources.tls import api_hosts
@@ -20,7 +19,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
 
 async def test_each_stage_is_served_and_reported_as_the_plan_expects(tmp_path, monkeypatch):
-    onezone = build_zone(tls={"enabled": True})
+    onezone = build_zone()
     files = issue_api_certificate(create_authority("uuid"), hosts=api_hosts(onezone))
     for name, content in files.items():
         (tmp_path / name).write_bytes(content)
@@ -33,29 +32,22 @@ async def test_each_stage_is_served_and_reported_as_the_plan_expects(tmp_path, m
         path = zone.directory / server["name"] / "oned.conf"
         original = path.read_text()
         monkeypatch.setattr(naming, "API_PORT", urllib.parse.urlsplit(server["endpoint"]).port)
-        for tls, schemes in (
-            ({"enabled": True, "allowHttp": True}, ("http", "https")),
-            ({"enabled": True}, ("https",)),
-            ({"enabled": True, "allowHttp": True}, ("http", "https")),
-            ({}, ("http",)),
-        ):
-            staged = build_zone(tls=tls)
+        # Plain HTTP from this machine is always served, so the daemon's own tests cover its end.
+        for protocols, schemes in (("Both", ("http", "https")), ("HTTPS", ("https",))):
+            staged = build_zone(status={"tls": {"protocols": protocols}})
             lines = re.findall(r"^API_TLS.*\n", build_oned_conf(staged), re.MULTILINE)
             path.write_text(original + "".join(lines).replace(naming.TLS_DIRECTORY, str(tmp_path)))
             zone.replace(server["name"], PRESENT)
 
-            def is_reported(wanted=f"{staged.api.server_scheme}:", has_tls=bool(tls)):
+            def is_reported(wanted=f"{staged.api.server_scheme}:"):
                 report = parse_report(zone.status(zone.leader()))
-                assert ("api" in report.certificates) == has_tls
+                assert "api" in report.certificates
                 return report.members[0].endpoint.startswith(wanted)
 
             zone.until(is_reported, "the server's endpoint follows")
             async with ZoneClient(status_seconds=10, call_seconds=60) as client:
-                for scheme, address in addresses.items():
-                    if scheme not in schemes:
-                        with pytest.raises(ZoneError):
-                            await client.read_endpoint(address, zone.session)
-                        continue
+                for scheme in schemes:
+                    address = addresses[scheme]
                     endpoint = f"{scheme}://localhost:{len(schemes)}/RPC2"
                     await client.set_endpoint(address, zone.session, endpoint=endpoint)
                     assert await client.read_endpoint(address, zone.session) == endpoint

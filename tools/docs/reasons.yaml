@@ -71,7 +71,7 @@ conditions:
     means: The zone is a member of its [federation](../how-to/federate-zones.md), and needs nothing from you. A zone that stands alone does not have this condition.
   RecoveryKeyTaken:
     healthy: 'True'
-    means: The [recovery key](../how-to/backup.md#take-the-recovery-key) has left the cluster. Only zones for which the operator has created one have this condition.
+    means: The [recovery key](../how-to/install.md#take-the-recovery-key) has left the cluster. Only zones for which the operator has created one have this condition.
 
 # Reason of a condition, of waiting, or of a task -> what it means, and what to do.
 reasons:

@@ -71,7 +71,7 @@ class OnKind:
         session = self._secret("auth", "one_auth").strip()
         if (endpoint := zones.endpoint(zones.NAME)).startswith("http:"):
             return Client(endpoint, session)
-        # The profile's certificate always names localhost, but not always a node.
+        # The zone's certificate always names localhost, but not always a node.
         return Client(
             zones.endpoint(zones.NAME, "localhost"),
             session,

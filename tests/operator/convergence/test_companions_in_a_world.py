@@ -72,7 +72,7 @@ async def test_both_get_keys_and_addresses_and_a_settled_zone_is_not_written():
         ":log": {":level": 3},
         ":host": "0.0.0.0",
         ":port": 2474,
-        ":one_xmlrpc": f"http://{SERVICE}:2633/RPC2",
+        ":one_xmlrpc": f"https://{SERVICE}:2633/RPC2",
         ":subscriber_endpoint": f"tcp://{SERVICE}:2101",
     }
     assert settings(world, "fireedge")["oneflow_server"] == world.zone().status.companions.one_flow
@@ -85,14 +85,13 @@ async def test_both_get_keys_and_addresses_and_a_settled_zone_is_not_written():
     assert world.calls == calls
 
 
-@pytest.mark.parametrize("is_https", [False, True])
-async def test_the_commands_that_fireedge_runs_find_the_zone_and_its_ca(is_https: bool):
-    world = await zone_with(tls={"enabled": is_https})
+async def test_the_commands_that_fireedge_runs_find_the_zone_and_its_ca():
+    world = await zone_with()
     (container,) = template(world, FIREEDGE)["spec"]["containers"]
     variables = {each["name"]: each["value"] for each in container["env"]}
     assert variables["ONE_XMLRPC"] == settings(world, "fireedge")["one_xmlrpc"]
     mounts = {each["name"]: each["mountPath"] for each in container["volumeMounts"]}
-    assert variables.get("ONE_CERT_DIR") == (mounts["tls"] if is_https else None)
+    assert variables.get("ONE_CERT_DIR") == mounts["tls"]
 
 
 async def test_an_election_restarts_oneflow_and_logs_nobody_out():
@@ -135,7 +134,7 @@ async def test_fireedge_is_not_sent_to_an_endpoint_that_is_not_this_zone(endpoin
     world.declare(replicas=1, **COMPANIONS)
     reason, message = await settle(world)
     assert reason == "EndpointUnusable"
-    assert f'ENDPOINT = "http://{SERVICE}:2633/RPC2"' in message
+    assert f'ENDPOINT = "https://{SERVICE}:2633/RPC2"' in message
     assert FIREEDGE not in world.objects
     assert ONEFLOW in world.objects
     world.endpoint = ""
@@ -144,9 +143,9 @@ async def test_fireedge_is_not_sent_to_an_endpoint_that_is_not_this_zone(endpoin
 
 @pytest.mark.parametrize(("kind", "service"), [("ClusterIP", "zone"), ("NodePort", "zone-any")])
 async def test_any_name_in_the_endpoint_leads_to_a_service_with_events(kind: str, service: str):
-    world = await zone_with(endpoint={"type": kind})
+    world = await zone_with(endpoint={"type": kind}, tls={"dnsNames": ["old.example"]})
     live = world.objects["Service", service]["spec"]
-    live["clusterIP"], world.endpoint = "10.96.0.7", "http://Old.example:2633/RPC2"
+    live["clusterIP"], world.endpoint = "10.96.0.7", "https://Old.example:2633/RPC2"
     await settle(world)
     alias = {"ip": "10.96.0.7", "hostnames": ["old.example"]}
     assert template(world, FIREEDGE)["spec"]["hostAliases"] == [alias]

@@ -42,6 +42,7 @@ async def test_new_and_existing_zones_get_the_annotations_and_no_server_restarts
         "zone-peers": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "onezone-zone-sealing": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "zone-ssh": ("Prune=confirm", "IgnoreExtraneous"),
+        "onezone-zone-sealing": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "data-zone-0": ("Prune=false,Delete=false", "IgnoreExtraneous"),
     }
     assert world.objects["Pod", "zone-0"]["metadata"]["uid"] == pod

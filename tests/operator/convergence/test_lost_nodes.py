@@ -242,7 +242,7 @@ async def test_a_missing_right_is_reported_before_a_node_dies_and_granting_it_he
     world.denied = frozenset()
     await settle(world)
     assert len(reclaim_volumes(world)) == 1
-    assert world.zone().status.attention is None
+    assert "keepVolumes" not in str(world.zone().status.attention)
 
 
 async def test_only_the_newest_volumes_of_a_server_are_kept():

@@ -240,6 +240,7 @@ async def test_a_load_balancers_refusal_is_shown_until_there_is_an_address(world
     await run(world, 8)
     check_shown(world, "AddressRefused", "no available IPs")
     world.objects["Service", ZONE]["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
+    await run(world, 8)  # The servers load a certificate for that address.
     await lift(world)
 
 

@@ -43,7 +43,7 @@ async def test_a_spec_that_does_not_parse_is_stalled_until_it_is_corrected(world
     assert "spec.logLevel" in status_of(world).condition("Stalled").message
     assert world.writes == writes + 1
     world.declare(logLevel="info")
-    await run(world, 1)
+    await run(world, 2)
     assert standing(status_of(world)) == IN_FORCE
 
 

@@ -96,10 +96,6 @@
 - title: a schedule that is none
   spec: {backup: {schedule: nightly, storage: {volume: {claimName: backups}}}}
   message: spec.backup.schedule
-- title: a schedule without a storage
-  spec: {backup: {schedule: "0 2 * * *"}}
-  message: backup.schedule needs backup.storage
-  model: false
 - title: a storage that is none
   spec: {backup: {storage: {}}}
   message: storage needs one of volume and s3
@@ -129,10 +125,6 @@
 - title: a certificate of two sources
   spec: {tls: {enabled: true, secretRef: {name: a}, issuerRef: {name: b}}}
   message: "give the certificate's source once"
-  model: false
-- title: a certificate for a port that speaks http
-  spec: {tls: {secretRef: {name: a}}}
-  message: tls.secretRef and tls.issuerRef need tls.enabled
   model: false
 - title: a name that is none in a certificate
   spec: {tls: {enabled: true, dnsNames: ["a b"]}}
@@ -219,10 +211,6 @@
     standby: {zoneName: first, storage: {s3: {bucket: first, webIdentity: {roleArn: "arn:a"}}}}
     archive: {storage: {s3: {bucket: second, webIdentity: {roleArn: "arn:b"}}}}
   message: the buckets of standby and archive need the same
-  model: false
-- title: an encrypted archive without a key
-  spec: {archive: {encrypted: true, storage: {volume: {claimName: onezone-logs}}}}
-  message: archive.encrypted needs sealing
   model: false
 - title: fields to ignore in a plain backup
   spec: {bootstrap: {restore: {backupRef: {name: now}, ignore: [ldap]}}}

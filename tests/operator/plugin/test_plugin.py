@@ -129,6 +129,7 @@ async def test_a_cluster_that_is_not_there(run, tmp_path, unused_tcp_port_factor
 
 
 def wanted(name="zone", **spec):
+    spec.setdefault("backup", {"suspend": True})
     metadata = {"name": name, "namespace": "front"}
     return yaml.safe_dump(
         {"apiVersion": naming.API_VERSION, "kind": "OneZone", "metadata": metadata, "spec": spec}
@@ -184,7 +185,7 @@ async def test_report_holds_everything_but_secrets(run, server, tmp_path):
     server.world.objects[("Pod", "zone-1")]["metadata"]["annotations"] = {"note": secret}
     answer = await run("report", "zone", "-o", "out.zip")
     assert answer.exit_code == 0, answer.output
-    assert "4 Secrets" in answer.stderr
+    assert "5 Secrets" in answer.stderr
     assert "none left" in answer.stderr
     path = tmp_path / "out.zip"
     assert stat.S_IMODE(path.stat().st_mode) == 0o600

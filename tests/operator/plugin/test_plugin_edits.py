@@ -15,7 +15,7 @@ ARGO_CD = {"annotations": {"argocd.argoproj.io/tracking-id": "zones:onezone.dev/
 HOST_KEY = "host1 ssh-ed25519 AAAAC3Nz"
 COMMANDS = [
     ("fence", "zone", "2"),
-    ("seal", "zone", "--new-key", "key"),
+    ("seal", "zone", "--new-key", "key", "--replace"),
     ("known-hosts", "zone", "--add", "-"),
 ]
 
@@ -55,7 +55,7 @@ async def test_endless_conflicts_end_with_the_right_advice(server, run, words):
     assert "try:   the same command again" in result.stderr
 
 
-@pytest.mark.parametrize("words", COMMANDS, ids=lambda words: words[0])
+@pytest.mark.parametrize("words", COMMANDS[::2], ids=lambda words: words[0])
 async def test_the_lines_for_git_are_what_was_written(server, run, words):
     key = ("Secret", "zone-ssh") if words[0] == "known-hosts" else (naming.KIND, "zone")
     live = server.world.objects[key]
@@ -66,9 +66,8 @@ async def test_the_lines_for_git_are_what_was_written(server, run, words):
     assert "Flux" not in result.stdout
 
 
-async def test_without_a_tool_only_seal_prints_its_lines(server, run):
+async def test_without_a_tool_nothing_is_printed(server, run):
     assert (await run("fence", "zone", "2")).stderr == ""
-    assert "  sealing:\n" in (await run("seal", "zone", "--new-key", "key")).stderr
 
 
 async def test_the_fields_of_an_earlier_plugin_lose_their_manager(server, run):

@@ -140,17 +140,6 @@ async def test_a_wrong_despite_creates_no_task(run, server, words, error):
     assert error in answer.stderr
 
 
-async def test_promote_works_where_the_zone_speaks_https(run, server):
-    server.world.declare(tls={"enabled": True})
-    server.world.objects["OneZone", "zone"]["status"]["tls"] = {
-        "protocols": "HTTPS",
-        "scheme": "https",
-    }
-    assert server.world.zone().api.is_https
-    answer = await run("promote", "zone", "zone-1", "--direct", works=False)
-    assert (answer.exit_code, answer.stdout) == (0, "zone-1 leads\n")
-
-
 async def test_direct_needs_the_credentials_and_a_member(run, server):
     answer = await run("promote", "zone", "zone-7", "--direct", works=False)
     assert answer.exit_code == 1
@@ -334,11 +323,8 @@ async def test_a_restored_copy_takes_nothing_from_its_zone(run, server):
     assert "paused" not in spec
 
 
-async def test_restore_from_a_location_needs_to_know_its_storage(run, server):
+async def test_restore_from_a_location_uses_the_zones_storage(run, server):
     words = ("restore", "zone", "--location", LOCATION, "--as", "copy")
-    answer = await run(*words, works=False)
-    assert answer.exit_code == 3
-    assert "name a OneZoneBackup with --backup" in answer.stderr
     server.world.declare(backup=STORAGE)
     answer = await run(*words, works=False)
     restore = yaml.safe_load(answer.stdout)["spec"]["bootstrap"]["restore"]
@@ -419,13 +405,6 @@ async def test_backup_asks_for_one_and_tells_what_becomes_of_it(run, server, out
     assert ("error: the bucket is gone" in answer.stderr) == (code == 1)
     (made,) = [live for (kind, _), live in server.world.objects.items() if "Backup" in kind]
     assert made["spec"] == {"zoneRef": {"name": "zone"}, "verify": False}
-
-
-async def test_backup_needs_a_place_to_store_it(run, server):
-    answer = await run("backup", "zone", works=False)
-    assert answer.exit_code == 3
-    assert "zone zone has no spec.backup.storage" in answer.stderr
-    assert server.written == []
 
 
 async def completed(server, monkeypatch, capsys, *words):

@@ -11,7 +11,6 @@ from tests.operator.support.profiles import SECRET
 @pytest.fixture(autouse=True)
 def writable(server):
     server.writable = {"Secret"}
-    del server.world.objects["Secret", SECRET]["data"]["recovery_key"]
 
 
 def sealing_key(server, directory) -> SealingKey:

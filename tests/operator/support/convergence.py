@@ -304,6 +304,7 @@ def _check_status(world: World) -> None:
     assert conditions.pop("Activated", None) == ("True" if is_restored else None)
     assert conditions.pop("FederationReady", None) == ("True" if world.place else None)
     conditions.pop("ServersSpread", None)  # It depends on the nodes, not on the operation.
+    assert conditions.pop("RecoveryKeyTaken") == str(status.recovery_key == "Taken")
     assert conditions.pop("Admitted", "True") == "True"
     assert conditions == {
         "Ready": "True",
@@ -318,7 +319,6 @@ def _check_status(world: World) -> None:
         "VolumesInSync": "False" if zone.spec.storage.storage_class_name else "True",
         "CertificatesReady": "True",
         "BackupReady": "Unknown" if zone.spec.backup.suspend else "True",
-        "RecoveryKeyTaken": "False",
         "Paused": "False",
         "Hibernated": "False",
         "Reconciled": str(not zone.spec.storage.storage_class_name),

@@ -73,7 +73,7 @@ class CopiedWorld(World):
     def check_patch(self, name: str, change: dict[str, Any]) -> None:
         if name not in self.foreign:
             super().check_patch(name, change)
-        elif change["metadata"]["annotations"][naming.FENCED_ANNOTATION] != "true":
+        elif change["metadata"]["annotations"].get(naming.FENCED_ANNOTATION, "true") != "true":
             raise ViolationError(f"{name} is unfenced beside its original")
 
     def _make_pod(self, name: str, template: dict[str, Any], revision: str) -> None:

@@ -120,7 +120,9 @@ class KubeServer:
         assert scheme == (["https"] if self.world.zone().api.is_https else [])
         (session, zone, *rest), method = xmlrpc.client.loads(body)
         assert zone == 0
-        address = ApiAddress(self.world.objects[("Pod", name)]["status"]["podIP"], name)
+        address = ApiAddress(
+            self.world.objects[("Pod", name)]["status"]["podIP"], name, "CA" if scheme else None
+        )
         try:
             match method, *rest:
                 case "one.zone.transferleader", server:

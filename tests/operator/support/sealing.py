@@ -80,6 +80,8 @@ class SealedWorld(World):
 
     def check_source(self, spec: dict[str, Any]) -> dict[str, Any]:
         command = spec["containers"][0]["command"]
+        if all(volume["name"] != "recovery-key" for volume in spec["volumes"]):
+            return {"error": f"{command[2]} needs its recovery key"}
         with tempfile.TemporaryDirectory() as directory:
             key, file = Path(directory, "key"), Path(directory, "zone.bck")
             key.write_bytes(self._mounted(spec, "recovery-key")[keys.RECOVERY_KEY])

@@ -53,4 +53,8 @@ async def grow(replicas: int = 3) -> World:
     world = World()
     world.declare(replicas=replicas)
     await settle(world)
+    keys = world.objects["Secret", "onezone-zone-sealing"]
+    del keys["data"]["recovery_key"]  # as 'kubectl onezone take-key' does
+    world.touch(keys)
+    await world.run_pass()
     return world

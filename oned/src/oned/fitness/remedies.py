@@ -43,7 +43,7 @@ _KUBERNETES = {
     f" 'kubectl onezone ssh-key {_ZONE}'.",
     "peer_names": "Repair the cluster's DNS. Meanwhile, the last known addresses are used.",
     "peers": _POLICIES,
-    "recovery_key": f"Run 'kubectl onezone seal {_ZONE}'.",
+    "recovery_key": f"See 'kubectl onezone status {_ZONE}': the operator provides the key.",
     "server_endpoint": "A pod's name is its address, so this volume may belong to another pod or"
     f" zone. Run 'kubectl onezone status {_ZONE}'.",
     "settings": "Nothing during a rollout. Otherwise see the condition ConfigInSync.",

@@ -33,11 +33,6 @@ def restored_zone(
         storage = (zone["spec"].get("backup") or {}).get("storage")
         if storage is None and (schedule := effective.spec.backup) and schedule.storage:
             storage = schedule.storage.model_dump(by_alias=True, exclude_defaults=True)
-        if storage is None:
-            raise Invalid(
-                f"zone {zone['metadata']['name']} has no spec.backup.storage to find the location"
-                " in: name a OneZoneBackup with --backup"
-            )
         source = {**source, "storage": storage}
     if inactive:
         source = {**source, "inactive": True}

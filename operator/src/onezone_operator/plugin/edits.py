@@ -33,9 +33,7 @@ async def retried[T](attempt: Callable[[], Awaitable[T]]) -> T:
     return await attempt()
 
 
-async def edit(
-    kube: KubeReader, kind: str, live: Manifest, change: Manifest, *, must_last: bool = False
-) -> Manifest:
+async def edit(kube: KubeReader, kind: str, live: Manifest, change: Manifest) -> Manifest:
     """Merge ``change`` into the object that was read as ``live``, and return the updated object.
 
     Prints the advice of ``build_advice`` to the error output. Fields of ``_FORMER_MANAGER``
@@ -55,6 +53,6 @@ async def edit(
         manager=MANAGER,
     )  # fmt: skip
     before = {**live, "kind": kind, "metadata": metadata | own}
-    if advice := build_advice(before, change, must_last=must_last):
+    if advice := build_advice(before, change):
         click.echo(advice, err=True)
     return written

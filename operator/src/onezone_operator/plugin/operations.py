@@ -14,7 +14,6 @@ import click
 
 from onezone_operator import naming
 from onezone_operator.errors import (
-    Invalid,
     NotFound,
     OperatorError,
     Unavailable,
@@ -221,9 +220,6 @@ def backup(
         """Create and follow a OneZoneBackup, and return the exit code."""
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
-            schedule = gather.parse_zone(raw).spec.backup
-            if schedule is None or schedule.storage is None:
-                raise Invalid(f"zone {zone} has no spec.backup.storage to store a backup in")
             asked = await create(kube, raw, naming.BACKUP_KIND, "backup", verify=verify)
             return await follow(kube, asked, wait=wait, seconds=seconds, output=output)
 

@@ -21,17 +21,17 @@ _TOOLS = {
 """The label, annotation or field manager by which each tool is recognised."""
 
 
-def build_advice(before: Manifest, change: Manifest, *, must_last: bool = False) -> str | None:
+def build_advice(before: Manifest, change: Manifest) -> str | None:
     """Return what a sync does to each field of the merge patch ``change``, and the lines for Git.
 
     ``before`` is the object without the change. The result is None if no tool manages the object
-    and no applied manifest sets such a field, unless the change ``must_last``.
+    and no applied manifest sets such a field.
     """
-    texts = (_advise(before, path, value, must_last=must_last) for path, value in _fields(change))
+    texts = (_advise(before, path, value) for path, value in _fields(change))
     return "\n".join(filter(None, texts)) or None
 
 
-def _advise(before: Manifest, path: list[str], value: Any, *, must_last: bool) -> str | None:
+def _advise(before: Manifest, path: list[str], value: Any) -> str | None:
     """Return the advice of ``build_advice`` for one field."""
     field = ".".join(path)
     subject = f"{before['kind']} {before['metadata']['name']}"
@@ -40,8 +40,6 @@ def _advise(before: Manifest, path: list[str], value: Any, *, must_last: bool) -
         effect = f"warning: the next {f'sync by {tool}' if tool else 'apply'} reverts {field}."
     elif tool:
         effect = f"{tool} manages {subject}. A sync keeps {field}, unless Git has another value."
-    elif must_last:
-        effect = f"{field} is set only in the cluster."
     else:
         return None
     if value is None:

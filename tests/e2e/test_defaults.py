@@ -1,4 +1,4 @@
-"""The README's OneZone is ready for production, and returns from its backup and its key."""
+"""A plain OneZone is protected, and returns from its backup and its key."""
 
 import json
 import re
@@ -21,7 +21,7 @@ ZONE = {
     "apiVersion": "onezone.dev/v1alpha1",
     "kind": "OneZone",
     "metadata": {"name": "zone"},
-    "spec": {"replicas": 3, "profile": "Production"},
+    "spec": {"replicas": 3},
 }
 PAGE = (kube.ROOT / "docs/how-to/restore-from-a-file.md").read_text()
 (RESTORE,) = re.findall(r"(?s)<!-- restores a zone -->\n```sh\n(.*?)```", PAGE)
