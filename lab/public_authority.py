@@ -8,6 +8,7 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.x509.oid import ExtendedKeyUsageOID
 
 PEM = serialization.Encoding.PEM
 
@@ -65,7 +66,7 @@ class PublicAuthority:
         *names: str,
         days: tuple[float, float] = (-1, 89),
         key: Key | None = None,
-        usage: x509.ObjectIdentifier = x509.ExtendedKeyUsageOID.SERVER_AUTH,
+        usage: x509.ObjectIdentifier = ExtendedKeyUsageOID.SERVER_AUTH,
     ) -> Issued:
         """Return a certificate for the DNS ``names``, valid between these ``days``."""
         named = [x509.SubjectAlternativeName(map(x509.DNSName, names))] if names else []

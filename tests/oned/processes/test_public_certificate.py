@@ -22,6 +22,8 @@ from oned.cli.toolkit import tunnel
 from oned.model.pools.encryption import AttributeCipher
 from oned.net import pki
 from oned.net.api_certificates import MEMBER_NAME
+from onezone_operator.kube.certificates import parse_public_certificate
+from onezone_operator.zone.codec import parse_report
 from tests.oned.processes.local_zone import LocalZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
@@ -146,11 +148,9 @@ def test_the_life_of_a_public_certificate(zone, tmp_path, monkeypatch):
     assert AttributeCipher("2" * 32).open(json.loads(row)["sealed_key"])
     zone.up()
     assert set(zone.presents(NAME)) == {renewed.fingerprint}
-    assert zone.status(zone.leader())["public_certificate"] == {
-        "fingerprints": [renewed.fingerprint, AUTHORITY.intermediate.fingerprint],
-        "not_after": f"{renewed.certificate.not_valid_after_utc:%Y-%m-%dT%H:%M:%SZ}",
-        "refused": False,
-    }
+    secret = {"tls.crt": renewed.chain.encode(), "tls.key": renewed.key.encode()}
+    reported = parse_report(zone.status(zone.leader())).public_certificate
+    assert reported == parse_public_certificate("public", secret), "the operator would set it again"
     stored_form = AttributeCipher("2" * 32).open(json.loads(row)["sealed_key"])
     for key in (first.key, renewed.key, stored_form):
         assert not zone.has_in_a_file(key.splitlines()[2])

@@ -12,6 +12,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
+from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from oned.model.calls.failures import Failure, action_error
 from oned.model.pools.encryption import AttributeCipher
@@ -162,7 +163,7 @@ def _check_usable(certificate: x509.Certificate, now: datetime) -> None:
         raise _refusal("The certificate is signed with SHA-1 or MD5, which clients refuse")
     with suppress(x509.ExtensionNotFound):
         usages = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
-        if x509.ExtendedKeyUsageOID.SERVER_AUTH not in usages:
+        if ExtendedKeyUsageOID.SERVER_AUTH not in usages:
             raise _refusal("The certificate is not for servers: its key usage lacks serverAuth")
 
 
