@@ -205,6 +205,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.console.ingress.tlsSecretRef",
         "spec.tls.secretRef",
         "spec.tls.issuerRef",
+        "spec.tls.publicSecretRef",
         "spec.sealing.secretRef",
         "spec.standby.recoveryKeySecretRef",
         "spec.bootstrap.restore.recoveryKeySecretRef",

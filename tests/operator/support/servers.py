@@ -454,8 +454,9 @@ class Servers(Cluster):
         self._check_call(address, session)
         if self.is_standby or self.level <= FLOOR or address.authority is None:
             raise ViolationError("a zone got a public certificate before it can, or over HTTP")
+        now = int(self.now.timestamp())
         try:
-            stored = pair and reading.read(*pair, AttributeCipher("k" * 32), self.now)
+            stored = pair and reading.read(*pair, AttributeCipher("k" * 32), now)
         except Failure as failure:
             raise ZoneRefused(failure.text) from None
         self.public_certificate = stored and PublicCertificate(

@@ -21,7 +21,7 @@ OTHER = AUTHORITY.issue("cloud.example.org")
 
 
 def read(chain, key):
-    return reading.read(chain, key, Inventory.cipher, NOW)
+    return reading.read(chain, key, Inventory.cipher, Known.now)
 
 
 @cache

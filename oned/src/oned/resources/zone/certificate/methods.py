@@ -1,7 +1,5 @@
 """Implements the methods that set, show and remove the zone's public certificate."""
 
-from datetime import UTC, datetime
-
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -78,8 +76,7 @@ def _set(call: Call, oid: int, chain: str, key: str) -> int:
         Failure: it is unusable, all its names are reserved, or the leader lacks ``one_key``.
     """
     _authorize(call, oid)
-    now = datetime.fromtimestamp(call.now, UTC)
-    certificate = reading.read(chain, key, sealing.zones_key(call), now)
+    certificate = reading.read(chain, key, sealing.zones_key(call), call.now)
     servers = stored.hosts_of(call.servers.configuration().members)
     names = sorted({*certificate.names, *filter(certificate.covers, servers)})
     if reserved := [name for name in names if stored.is_reserved(name, servers)]:

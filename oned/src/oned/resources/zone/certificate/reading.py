@@ -6,7 +6,6 @@ No message quotes the input, which holds a private key.
 import re
 from collections.abc import Sequence
 from contextlib import suppress
-from datetime import datetime, timedelta
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
@@ -24,7 +23,7 @@ TEXT_MAX = 65536
 CHAIN_MAX = 10
 RSA_BITS = range(2048, 8193)
 
-_EARLY = timedelta(minutes=5)
+_EARLY_SECONDS = 300
 """How far the issuer's clock may be ahead of the zone's."""
 
 _CURVES = (ec.SECP256R1, ec.SECP384R1, ec.SECP521R1)
@@ -40,13 +39,13 @@ _DAMAGED = (
 type _Key = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
 
 
-def read(chain: str, key: str, cipher: AttributeCipher, now: datetime) -> PublicCertificate:
+def read(chain: str, key: str, cipher: AttributeCipher, now: int) -> PublicCertificate:
     """Validate a certificate and its key, both in PEM, and return them with the key encrypted.
 
     The certificates of ``chain`` may have any order. If ``key`` is empty, ``chain`` has the key.
 
     Raises:
-        Failure: they are damaged, do not belong together, or cannot serve HTTPS at ``now``.
+        Failure: they are damaged, do not match, or cannot serve HTTPS at the Unix time ``now``.
     """
     try:
         certificates = _certificates(chain)
@@ -152,13 +151,13 @@ def _has_issued(issuer: x509.Certificate, certificate: x509.Certificate) -> bool
     return True
 
 
-def _check_usable(certificate: x509.Certificate, now: datetime) -> None:
+def _check_usable(certificate: x509.Certificate, now: int) -> None:
     """Raise ``Failure`` if clients would refuse the certificate for its dates, hash or purpose."""
     start, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
-    if end <= now:
-        raise _refusal(f"The certificate expired at {end:{_TIME}}, and it is now {now:{_TIME}}")
-    if now + _EARLY < start:
-        raise _refusal(f"The certificate is valid from {start:{_TIME}}, but it is {now:{_TIME}}")
+    if end.timestamp() <= now:
+        raise _refusal(f"The certificate expired at {end:{_TIME}}, by the zone's clock")
+    if now + _EARLY_SECONDS < start.timestamp():
+        raise _refusal(f"The certificate is valid from {start:{_TIME}} only: check the clocks")
     if isinstance(certificate.signature_hash_algorithm, hashes.SHA1 | hashes.MD5):
         raise _refusal("The certificate is signed with SHA-1 or MD5, which clients refuse")
     with suppress(x509.ExtensionNotFound):
