@@ -156,6 +156,15 @@ def test_one_key_opens_what_its_derived_key_has_sealed(tmp_path):
         RecoveryKey.read(tmp_path / "first/one_key")
 
 
+def test_a_callers_one_auth_does_not_hide_the_servers_key(tmp_path, monkeypatch):
+    own = keyring_with(tmp_path / "own", now="a")
+    keyring_with(tmp_path / "callers", now="b")
+    (tmp_path / "oned.env").write_text(f"ONE_AUTH={tmp_path}/own/one_auth\n")
+    monkeypatch.setenv("ONE_AUTH", f"{tmp_path}/callers/one_auth")
+    found = Keyring.of(tmp_path / "oned.conf")
+    assert found.derived_key().sealing_keys() == own.derived_key().sealing_keys()
+
+
 def test_each_of_two_keys_opens_and_verifies_a_file(tmp_path):
     path = tmp_path / "zone.bck"
     for key in (KEY, OTHER):

@@ -61,11 +61,11 @@ def read(path: Path) -> tuple[dict[str, str], str]:
 def _of_local_server(directory: Path) -> dict[str, str]:
     """Return the variables of the local zone's server in ``directory``, or {} if it is none.
 
-    The result is also {} if ONED_VAR is set, since the caller then means another database.
+    The result is also {} if ONED_VAR is not that server's: the caller means another database.
     """
-    if "ONED_VAR" in os.environ:
-        return {}
     directory = directory.resolve()
+    if os.environ.get("ONED_VAR", str(directory / "var")) != str(directory / "var"):
+        return {}
     zone = directory.parent
     try:
         servers = json.loads((zone / "zone.json").read_bytes())["servers"]

@@ -2,6 +2,7 @@
 
 import os
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -9,14 +10,15 @@ import msgspec
 from oned.base.errors import OnedError, StorageError
 from oned.cli.server.backup_check import ends_in_order, examine
 from oned.cli.settings import settings
-from oned.model.tables import zone_history
+from oned.model.tables import attributes, zone_history
 from oned.server.sealing import deposits, layout, verifying
 from oned.server.sealing.layout import Layout
 from oned.storage import backup, export, snapshot
 from oned.storage.archive.catalog import Name
+from oned.storage.inspection import frozen_table
 from oned.storage.scratch import scratch_directory
 from oned.storage.sealed import backups
-from oned.storage.sealed.keys import Keyring
+from oned.storage.sealed.keys import KeyMissing, Keyring, RecoveryKey
 from oned.storage.store import Store
 
 _WARNINGS_MAX = 10
@@ -38,7 +40,7 @@ def seal(
     machine = Layout(*settings(config_path))
     keys = [keyring.sealing_key()] if keyring.seals() else []
     if is_trial or not keys:
-        keys += keyring.derived_key().sealing_keys()
+        keys += _derived_key(keyring, plain).sealing_keys()
         manifest = deposits.build_servers_manifest(machine)
     else:
         manifest = deposits.build_manifest(machine)
@@ -67,11 +69,21 @@ def seal(
     return export.Export(header, snapshot.checksum(target), target.stat().st_size, tuple(warnings))
 
 
+def _derived_key(keyring: Keyring, plain: Path) -> RecoveryKey:
+    """Derive a key from the ``one_key`` that fits the backup ``plain``, or else from the server's.
+
+    A backup for a wrong key is better than none, and gets a warning. Raises ``KeyMissing``.
+    """
+    with suppress(KeyMissing), frozen_table(plain, attributes.TABLE) as zone:
+        return keyring.derived_key(zone)
+    return keyring.derived_key()
+
+
 def _open_again(sealed: Path, keyring: Keyring) -> None:
     """Raise ``StorageError`` unless ``sealed`` opens, restores, and has the zone's ``one_key``."""
     with scratch_directory(sealed.parent) as directory:
         plain = Path(directory) / "zone.bck"
-        manifest = backups.unseal(sealed, plain, keyring.derived_key())
+        manifest = backups.unseal(sealed, plain, keyring.opening_key(sealed.name))
         backup.restore(plain, Path(directory) / "one.db")
     if layout.ZONE_KEY in manifest.left_out or layout.ZONE_KEY not in manifest.files:
         reason = manifest.left_out.get(layout.ZONE_KEY, "the file was not found")

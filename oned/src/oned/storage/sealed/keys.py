@@ -263,9 +263,10 @@ NO_KEYS = Keyring()
 def _one_key_places(config_path: Path) -> tuple[str, ...]:
     """Return the paths at which the server with this oned.conf may have its ``one_key``.
 
-    The state directory is among them, because ONE_AUTH may name the login of a command's user.
+    ONE_AUTH may name the login of a command's user, so the server's own places count too.
     """
-    variables = environment_file.merged(environment_file.read(config_path)[0], os.environ)
+    own = environment_file.read(config_path)[0]
+    variables = environment_file.merged(own, os.environ)
     try:
         config = load_config(config_path, variables)
     except ConfigError:
@@ -274,7 +275,8 @@ def _one_key_places(config_path: Path) -> tuple[str, ...]:
         environment = load_environment(config, variables)
     except ConfigError:
         return ()
-    folders = (environment.key_file.parent, config.peer.directory, environment.var / ".one")
+    logins = (Path(own.get("ONE_AUTH") or environment.auth_file), environment.auth_file)
+    folders = (*(login.parent for login in logins), config.peer.directory, environment.var / ".one")
     return tuple(dict.fromkeys(str(it.absolute() / environment.key_file.name) for it in folders))
 
 

@@ -222,8 +222,9 @@ def _seals(plain: Path, database: Path | None, config_path: Path) -> bool:
             own = database_path(None, config_path)
             if not database or database.resolve() == own.resolve():
                 return True
-            if not sealing.is_zones_key(zone, None) and keyring.derived_key(zone):
-                return True  # It is a copy of this zone's.
+            if not sealing.is_zones_key(zone, None):
+                keyring.derived_key(zone)  # It raises unless this is a copy of the zone's database.
+                return True
     echo(f"Warning: {database} is not this server's, so its backup is not sealed", err=True)
     return False
 
