@@ -9,7 +9,7 @@ from lab.cloudlab import gates
 from lab.cloudlab.cloud import Cloud
 from lab.hostlab.lab import temporary
 from oned.cli.client import Client
-from tests.e2e import kube, onezones, timeouts
+from tests.e2e import kube, onezones, timeouts, trust
 
 BIN = Path(sys.executable).parent
 
@@ -22,7 +22,9 @@ def with_hosts(zone: onezones.Zone, folder: Path) -> Iterator[Cloud]:
         plugin, which = BIN / "kubectl-onezone", (zone.name, "-n", zone.namespace)
         kube.run(plugin, "known-hosts", *which, "--add", "-", stdin=hosts.known_hosts)
         hosts.authorize(kube.run(plugin, "ssh-key", *which))
-        cloud = Cloud(Client(zone.url(), zone.session(), timeouts.CLIENT_PATIENCE), hosts)
+        url = zone.url()
+        client = Client(url, zone.session(), timeouts.CLIENT_PATIENCE, trust.context(url))
+        cloud = Cloud(client, hosts)
         cloud.register()
         yield cloud
         cloud.unregister()

@@ -121,12 +121,12 @@ async def test_a_changed_password_stalls_until_a_secret_has_it_and_then_restarts
 @pytest.mark.parametrize(
     "endpoint",
     [
-        "http://localhost:2633/RPC2",
-        "http://192.0.2.1:2633/RPC2",
-        "https://old.example:2633/RPC2",
-        "http://old.example/RPC2",
-        "http://[broken",
-        "http://a_b:2633/RPC2",
+        "https://localhost:2633/RPC2",
+        "https://192.0.2.1:2633/RPC2",
+        "http://old.example:2633/RPC2",
+        "https://old.example/RPC2",
+        "https://[broken",
+        "https://a_b:2633/RPC2",
     ],
 )
 async def test_fireedge_is_not_sent_to_an_endpoint_that_is_not_this_zone(endpoint: str):

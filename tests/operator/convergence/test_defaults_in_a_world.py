@@ -5,7 +5,7 @@ import contextlib
 import pytest
 
 from onezone_operator.config import Allowed, Settings
-from onezone_operator.errors import OperatorError
+from onezone_operator.errors import Forbidden, OperatorError
 from onezone_operator.handlers.reconciler import Reconciler
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.status import OneZoneStatus
@@ -127,6 +127,32 @@ async def test_a_backup_is_restored_with_the_key_in_the_cluster(world):
     await run(keyless)
     assert "needs its recovery key" in keyless.task("back").status.message
     assert not keyless.rebuilds
+
+
+async def test_a_new_zone_gets_its_backups_keys_with_the_key_in_the_cluster(world):
+    (location,) = world.files
+    again = SealedWorld(files=dict(world.files))
+    again.put_secret(SECRET, **{key: it.decode() for key, it in world.secret(SECRET).items()})
+    source = {"location": location, "storage": {"volume": {"claimName": CLAIM}}}
+    again.declare(replicas=1, bootstrap={"restore": source})
+    await settle(again)
+    assert again.secret("zone-auth") == world.secret("zone-auth")
+
+
+async def test_a_quota_on_volumes_stops_only_the_backups():
+    world = SealedWorld()
+    create = world.create
+
+    async def refuse_claim(manifest, **options):
+        if manifest["metadata"]["name"] == CLAIM:
+            raise Forbidden("exceeded quota: volumes")
+        return await create(manifest, **options)
+
+    world.create = refuse_claim
+    sync(world, replicas=3)
+    await run(world, 90)
+    assert world.says_in_force()
+    assert "exceeded quota" in world.zone().status.condition("BackupReady").message
 
 
 @pytest.mark.parametrize("lost", ["nothing", "status", "annotations"])

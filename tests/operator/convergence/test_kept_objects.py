@@ -40,7 +40,6 @@ async def test_new_and_existing_zones_get_the_annotations_and_no_server_restarts
         "zone-auth": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "zone-ca": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "zone-peers": ("Prune=false,Delete=false", "IgnoreExtraneous"),
-        "onezone-zone-sealing": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "zone-ssh": ("Prune=confirm", "IgnoreExtraneous"),
         "onezone-zone-sealing": ("Prune=false,Delete=false", "IgnoreExtraneous"),
         "data-zone-0": ("Prune=false,Delete=false", "IgnoreExtraneous"),

@@ -262,7 +262,8 @@ class Cluster:
             self._check_growth(name, live, change)
         if kind in {naming.KIND, naming.TASK_KIND, naming.BACKUP_KIND}:
             restore = live["spec"].get("bootstrap", {}).get("restore", {})
-            assert "spec" not in change or "recoveryKeySecretRef" in restore
+            is_found = "restoreKeySecret" in live.get("status", {})
+            assert "spec" not in change or "recoveryKeySecretRef" in restore or is_found
         changed = self.objects[(kind, name)] = _copy(live)
         merge_patch(changed, change)
         self.touch(changed, spec=subresource is None and change.keys() != {"metadata"})

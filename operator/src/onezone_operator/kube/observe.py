@@ -143,6 +143,9 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
     statefulset = objects.get(("StatefulSet", zone.name))
     trust, trust_objects = await _ingress_trust(kube, zone, tls_secret, peers_secret)
     route = objects.get(("EndpointSlice", naming.leader_slice_name(zone.name)))
+    sealing = naming.sealing_secret_name(zone.name)
+    secret = await read_secret(kube, zone, sealing) if zone.has_default_key else None
+    with_key = objects | ({("Secret", sealing): secret} if secret else {})
     observed = ObservedZone(
         objects={key: _without_data(value) for key, value in objects.items()} | trust_objects,
         ingress_trust=trust,
@@ -173,7 +176,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         public_certificate=await _public_certificate(kube, zone),
         token=await observe_token(kube, zone),
         label_patches=await observe_label_patches(kube, zone, volumes),
-        unprotected=_unprotected(zone, objects, volumes),
+        unprotected=_unprotected(zone, with_key, volumes),
         sealing=await observe_sealing(kube, zone, tasks, backups),
         keys=observe_keys(zone, objects),
         nodes=await observe_nodes(kube, zone.namespace),
@@ -181,10 +184,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
             kube, zone.namespace, [*volumes, *await read_source_claims(kube, zone, tasks, backups)]
         ),
     )
-    sealing = naming.sealing_secret_name(zone.name)
-    if zone.has_default_key and (secret := await read_secret(kube, zone, sealing)):
-        objects["Secret", sealing] = secret
-    return Observation(carry_revisions(zone, observed), credentials, copy_keys(zone, objects))
+    return Observation(carry_revisions(zone, observed), credentials, copy_keys(zone, with_key))
 
 
 def _unprotected(

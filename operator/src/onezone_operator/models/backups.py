@@ -202,7 +202,7 @@ class RestoreSource(Model):
 
     recovery_key_secret_ref: SecretReference | None = None
     """Secret with the key recovery_key, unless the backup's zone still has it in this namespace.
-    From a sealed backup, the operator then fills in the fields that this spec does not state, and
+    From a sealed backup, the operator fills in the fields that this spec does not state, and
     creates the missing Secrets and ConfigMaps. Delete the Secret once the zone is ready."""
 
     ignore: Annotated[list[_FieldPath], Field(max_length=32, json_schema_extra=ATOMIC)] | None = (

@@ -445,7 +445,10 @@ class OneZone(Model):
         """The Secret with the key that decrypts the backup or archive that the zone starts from,
         if any.
         """
-        return restore.recovery_key_secret_ref if (restore := self.restore) else None
+        if (restore := self.restore) is None:
+            return None
+        found = self.status.restore_key_secret
+        return restore.recovery_key_secret_ref or (SecretReference(name=found) if found else None)
 
     @property
     def unsealed(self) -> Unsealed | None:

@@ -219,6 +219,8 @@ class OneZoneStatus(Model):
     recovery_key: KeyState | None = None
     """InCluster until 'kubectl onezone take-key' has run, then Taken. Missing if the Secret with
     the sealing key was deleted. Absent if the operator has created no key."""
+    restore_key_secret: Annotated[str | None, Field(max_length=253)] = None
+    """The Secret in which the operator has found the recovery key of spec.bootstrap.restore."""
     credentials: CredentialsStatus | None = None
     """How the zone stores credentials."""
     federation: FederationStatus | None = None

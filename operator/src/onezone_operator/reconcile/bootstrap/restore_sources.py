@@ -47,7 +47,7 @@ def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
     restore = zone.restore
     if restore is None:
         return None
-    key = restore.recovery_key_secret_ref
+    key = zone.recovery_key
     if restore.backup_ref is not None:
         return _with_default_key(zone, observed, _stored(observed, restore.backup_ref.name, key))
     if restore.archive is not None and restore.storage is not None:

@@ -41,6 +41,8 @@ def plan_unsealing(zone: OneZone, observed: ObservedZone) -> Step | None:
         return None
     if problem := find_key_problem(source, observed):
         return Wait("RecoveryKeyMissing", problem, is_trouble=True)
+    if (found := find_restore_key(zone, observed)) != zone.status.restore_key_secret:
+        return Wait("SourceChecking", f"Opening {source.location} with the key in Secret {found}")
     # The CA is created next, so it shows that the check of an archive has passed.
     if source.key is None or zone.unsealed or (observed.authority and not zone.is_unsealing):
         return None
@@ -50,6 +52,19 @@ def plan_unsealing(zone: OneZone, observed: ObservedZone) -> Step | None:
     policies = build_policies(zone, backup_storages=storages)
     needed = map(with_digest, (*build_access(zone), *policies))
     return plan_drift(zone, observed, needed) or _plan_job(zone, observed, source)
+
+
+def find_restore_key(zone: OneZone, observed: ObservedZone) -> str | None:
+    """Return ``status.restoreKeySecret``, which then counts as if the spec had named that Secret.
+
+    A new zone without credentials of its own needs the ``one_key`` in its backup's bundle.
+    """
+    if zone.status.restore_key_secret or is_bootstrapped(zone, observed):
+        return zone.status.restore_key_secret
+    if observed.has_credentials or zone.spec.credentials_secret_ref is not None:
+        return None
+    source = source_of_zone(zone, observed)
+    return source.key.name if source and source.key and source.is_key_found else None
 
 
 def plan_after_bundle(zone: OneZone, observed: ObservedZone) -> Step | None:

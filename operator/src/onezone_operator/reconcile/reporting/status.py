@@ -23,6 +23,7 @@ from onezone_operator.models.status import (
 from onezone_operator.reconcile.backup.backup_status import build_backup_status
 from onezone_operator.reconcile.bootstrap.importing import build_import_status
 from onezone_operator.reconcile.bootstrap.leftovers import plan_leftovers
+from onezone_operator.reconcile.bootstrap.unsealing import find_restore_key
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import certificate_ends
@@ -99,6 +100,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         level=build_level_status(zone, observed, diagnosis),
         profile=zone.profile,
         recovery_key=key_state(zone, observed),
+        restore_key_secret=find_restore_key(zone, observed),
         credentials=CredentialsStatus(state=leader.credentials or "plain")
         if leader is not None and leader.serving
         else zone.status.credentials,
