@@ -26,6 +26,7 @@ from oned.leader_hooks import netlink
 _CONFIGURATION = """
 FEDERATION = [ MODE = "STANDALONE", SERVER_ID = "AUTO" ]
 LISTEN_ADDRESS = "{listen}"
+TLS_PROXIES = "0.0.0.0/0 ::/0"  # The clients use plain HTTP, as those of the other systems do.
 PEER = [ LISTEN_ADDRESS = "{listen}", DIRECTORY = "{peers}" ]
 RAFT_LEADER_HOOK = [ COMMAND = "vip", ARGUMENTS = "leader {interface} {floating}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "vip", ARGUMENTS = "follower {interface} {floating}" ]

@@ -10,13 +10,14 @@ from tests.hosts.lab import Lab
 FLOATING = "10.3.3.2"
 
 WRITE = """
-import http.client, itertools, os, sys, time, xmlrpc.client
+import http.client, itertools, os, ssl, sys, time, xmlrpc.client
 
 session = sys.stdin.readline().strip()
+connect, options = http.client.HTTPConnection, {}
 
 class Transport(xmlrpc.client.Transport):
     def make_connection(self, host):
-        return http.client.HTTPConnection(host, timeout=float(sys.argv[1]))
+        return connect(host, timeout=float(sys.argv[1]), **options)
 
 for number in itertools.count():
     name = f"user-{os.getpid()}-{number}"
@@ -25,6 +26,10 @@ for number in itertools.count():
         done, answer, *_ = server.one.user.allocate(session, name, "a-secret", "core")
     except (OSError, http.client.HTTPException, xmlrpc.client.Error) as error:
         done, answer = False, error
+    if not options and "only HTTPS" in getattr(answer, "errmsg", ""):  # The call did not run.
+        connect = http.client.HTTPSConnection
+        options = {"context": ssl._create_unverified_context()}
+        continue
     print(name if done else f"failed: {answer!r}", flush=True)
     time.sleep(0.02)
 """
@@ -32,6 +37,8 @@ for number in itertools.count():
 
 class Writer:
     """The client's program, which creates users. It repeats no call.
+
+    It uses plain HTTP, as release 0.7 needs, until the zone tells it to use HTTPS.
 
     Attributes:
         done: when each write was acknowledged, and the user's name.

@@ -86,6 +86,7 @@ def balancer(running: Zone, tmp_path: Path) -> Iterator[str]:
     (port,) = free_ports(1)
     text, address = (EXAMPLES / "api.cfg").read_text(), f"127.0.0.1:{port}"
     text = text.replace("192.0.2.10:2633", address).replace("check port 2636", "check")
+    text = text.replace(" ssl crt /etc/haproxy/zone.pem", "")
     for number, server in enumerate(running.servers()):
         api = urlsplit(server["endpoint"]).netloc
         admin = urlsplit(server["admin_endpoint"]).port

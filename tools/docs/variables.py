@@ -11,10 +11,7 @@ SECTIONS = {
         (
             "ONE_XMLRPC",
             f"the file `one_endpoint` {_PLACES}, else `{DEFAULT_ENDPOINT}`",
-            (
-                "API URL. `onezone connect` and `onezone set` write the file. On a server with"
-                " HTTPS, the default is that server."
-            ),
+            "API URL. `onezone connect` and `onezone set` write the file.",
         ),
         ("ONE_AUTH", f"`one_auth` {_PLACES}", "File with `user:password` or `user:token`."),
         ("ONE_XMLRPC_TIMEOUT", f"{DEFAULT_TIMEOUT_SECONDS:g}", "Timeout of a call, in seconds."),
@@ -23,8 +20,8 @@ SECTIONS = {
             f"the endpoint's `trusted/HOST_PORT/ca.crt` {_PLACES}, else the system's CAs",
             (
                 "Directory of trusted CA certificates. [`onezone connect`](../how-to/clients.md"
-                "#set-up-the-cli-tools) writes the file. On a server, the CA of `API_TLS` counts as"
-                " one of the system's."
+                "#set-up-the-cli-tools) writes the file. On a server, the CAs of the zone and of"
+                " `API_TLS` count as the system's."
             ),
         ),
         ("ONE_DISABLE_SSL_VERIFY", "", "`1` disables certificate verification. Insecure."),
@@ -67,8 +64,7 @@ SERVER_DEFAULTS = {
         "member's, the zone's entry for a numeric `SERVER_ID` comes first"
     ),
     "ONED_SERVER_ENDPOINT": (
-        "`http://<name>:<PORT>/RPC2`, or `https:` with `API_TLS`; `oned setup` uses the address "
-        "of the default route"
+        "`https://<name>:<PORT>/RPC2`; `oned setup` uses the address of the default route"
     ),
     "ONED_SERVER_PEER": "the endpoint's host and `PEER/PORT`",
     "ONED_ZONE_ENDPOINT": "`http://localhost:<PORT>/RPC2`, or the endpoint that `oned setup` chose",

@@ -142,7 +142,6 @@ spec:
                   - key
                   - hook_script
                   - settings
-                  - cleartext
                   - descriptors
                   - all
                   type: string

@@ -120,8 +120,11 @@ async def test_the_level_ends_plain_http_on_open_connections_too(site, remote, h
 async def test_a_server_without_a_zone_refuses_plain_http(site, remote):
     site.set_level(1)
     site.database.members = Configuration()
-    async with site.serving() as server, aiohttp.ClientSession() as http:
+    joining = site.serving("a", "FEDERATION = [ SERVER_ID = AUTO ]")
+    async with joining as server, aiohttp.ClientSession() as http:
         assert (await post(http, server))[0] == 400
+    async with site.serving() as solo, aiohttp.ClientSession() as http:
+        assert (await post(http, solo))[0] == 200
 
 
 async def test_refused_clients_are_logged_at_a_bounded_rate(site):
@@ -135,7 +138,7 @@ async def test_refused_clients_are_logged_at_a_bounded_rate(site):
 
 async def test_a_solo_server_says_how_to_get_a_certificate_and_then_takes_it(site, remote):
     async with site.serving(None) as server, aiohttp.ClientSession() as http:
-        assert await post(http, server) == (400, protocols.NO_CERTIFICATE.reason)
+        assert await post(http, server) == (403, protocols.NO_CERTIFICATE.reason)
         client = client_from_environment({}, url(server, host=ANY), SESSION)
         with pytest.raises(ClientError, match="oned setup"):
             await asyncio.to_thread(client.call, "one.system.version")

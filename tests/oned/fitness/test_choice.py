@@ -32,7 +32,7 @@ def after(seconds, own, *rivals, **more):
     return choose(replace(situation, now=situation.now + seconds, fitter_since=since))
 
 
-@pytest.mark.parametrize("name", sorted(impairments.ALL.keys() - {"settings", "cleartext"}))
+@pytest.mark.parametrize("name", sorted(impairments.ALL.keys() - {"settings"}))
 def test_every_impairment_moves_the_leader(name):
     assert after(2, name, rival(1, name), rival(2)).to == 2
 

@@ -97,7 +97,7 @@ def test_restored_pod_is_fenced_then_opened_and_takes_over_only_when_activated(z
     zone.wait(lambda: zone.status(3)["serving"], "serving")
     assert zone.status(3)["activation"] == "inactive"
     assert "kept" in zone.client(3).call("one.document.info", document)
-    assert f"CDATA[{zone.url(original)}" not in zone.client(3).call("one.zone.info", 0)
+    assert f"//{original}:{zone.port}" not in zone.client(3).call("one.zone.info", 0)
     assert zone_history.is_older(history(zone, 0), than=history(zone, 3))
 
     zone.start(0)

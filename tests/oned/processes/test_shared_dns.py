@@ -66,8 +66,8 @@ def test_stranger_at_the_leaders_former_address_gets_no_session_and_dns_wins(zon
         with suppress(BlockingIOError):
             while True:
                 with stranger.accept()[0] as connection:
-                    received.add(connection.recv(4096))
-        assert received == {b""}, "the probe connects, and sends nothing"
+                    received.add(connection.recv(1))
+        assert received <= {b"", b"\x16"}, "the probe sends nothing, and a call only a TLS hello"
 
     zone.set_dns(zone.records())
     zone.write_through(0, 1, 2)

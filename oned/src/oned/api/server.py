@@ -273,7 +273,7 @@ class ApiServer:
         """Answer a call, or pass another request on by the first segment of its path."""
         if refusal := self._calls.refusal_for(request.protocol):
             refused = web.Response(
-                status=400, reason=refusal.reason, text=refusal.text, headers=NOT_RUN
+                status=refusal.status, reason=refusal.reason, text=refusal.text, headers=NOT_RUN
             )
             refused.force_close()
             return refused

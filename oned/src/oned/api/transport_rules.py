@@ -68,7 +68,8 @@ class TransportRules:
 
     def is_open_to_all(self) -> bool:
         """Whether every machine may still use plain HTTP. Not before this server has a zone."""
-        has_zone = bool(self._services.database.configuration().members)
+        members = self._services.database.configuration().members
+        has_zone = self._config.federation.solo or bool(members)
         return self._config.keeps_plain_http and has_zone and not self._has_level()
 
     def refusal(self, address: str) -> protocols.Refusal | None:

@@ -192,14 +192,12 @@ class Client:
         """
         try:
             with replace(self, session="").answer("GET", AUTHORITIES_PATH, None, {}) as response:
-                status, reason = response.status, response.reason
+                is_refused = "X-One-Not-Run" in response.headers
         except NoAnswerError as error:
             raise UnreachableError(str(error)) from error
-        if status != http.client.BAD_REQUEST or "HTTPS" not in reason:
-            return False
-        if "only HTTPS" not in reason:
-            raise ClientError(f"{self.endpoint} answered {status} {reason}")
-        return True
+        if is_refused and response.status == http.client.FORBIDDEN:
+            raise ClientError(f"{self.endpoint} answered {response.status} {response.reason}")
+        return is_refused and response.status == http.client.BAD_REQUEST
 
     def secured(self) -> Client:
         """Return this client, or one with HTTPS if another machine refuses its plain HTTP.

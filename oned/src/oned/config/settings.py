@@ -449,14 +449,6 @@ class Config:
         return self.api_tls.allows_http or not self.names_api_certificate
 
     @property
-    def api_scheme(self) -> str:
-        """The scheme of this server's URLs: "https" if it serves only HTTPS, and otherwise "http".
-
-        If it serves both protocols, HTTP is preferred, because peers may lack its CA certificate.
-        """
-        return "http" if self.keeps_plain_http else "https"
-
-    @property
     def ldap_file(self) -> Path:
         """The path in LDAP_AUTH_CONF, or else ``auth/ldap_auth.conf`` beside oned.conf."""
         return self.ldap_auth_conf or self.path.parent / "auth" / "ldap_auth.conf"

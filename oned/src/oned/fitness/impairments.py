@@ -8,8 +8,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import IntEnum
 
-from oned.manual import cite
-
 DETAIL_LENGTH = 500
 NAMES_SHOWN = 8
 
@@ -172,18 +170,11 @@ SETTINGS = Impairment(
     "Give all servers the same values, and restart them. This is expected during a rollout.",
 )
 
-CLEARTEXT = Impairment(
-    "cleartext",
-    Severity.NOTICE,
-    "Another machine has sent it a request over plain HTTP in the last ten minutes",
-    f"Enable HTTPS: see {cite('tls')}. This server's log names the machines.",
-)
-
 ALL = {
     impairment.name: impairment
     for impairment in (
         *(ADDRESS, API_PORT, DATABASE, NO_HOSTS, HOSTS, CLOCK, PEERS, CPU),
-        *(DISK_SPEED, DISK_SPACE, KEY, HOOK_SCRIPT, SETTINGS, CLEARTEXT, DESCRIPTORS),
+        *(DISK_SPEED, DISK_SPACE, KEY, HOOK_SCRIPT, SETTINGS, DESCRIPTORS),
     )
 }
 

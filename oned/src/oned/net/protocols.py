@@ -20,21 +20,23 @@ _REDIRECT = (
 
 
 class Refusal(NamedTuple):
-    """Status 400 for a plain request. XML-RPC clients show its ``reason``, and not its ``text``."""
+    """The answer to a plain request. XML-RPC clients show its ``reason``, and not its ``text``."""
 
+    status: int
     reason: str
     text: str
 
     def encode(self) -> bytes:
         """Return the whole response, which ends the connection."""
         return (
-            f"HTTP/1.1 400 {self.reason}\r\nContent-Type: text/plain\r\n"
+            f"HTTP/1.1 {self.status} {self.reason}\r\nContent-Type: text/plain\r\n"
             f"Content-Length: {len(self.text)}\r\nX-One-Not-Run: 1\r\nConnection: close\r\n\r\n"
             f"{self.text}"
         ).encode()
 
 
 USE_HTTPS = Refusal(
+    400,
     "This port serves only HTTPS to other machines: use https:// and trust the zone's CA",
     "Use a URL that begins with https://\n"
     "To get the zone's CA and the settings for each client, run:\n"
@@ -42,6 +44,7 @@ USE_HTTPS = Refusal(
     "A proxy that ends TLS must be in TLS_PROXIES of oned.conf, or in spec.tls.proxies.\n",
 )
 NO_CERTIFICATE = Refusal(
+    403,
     "Other machines need HTTPS, and this server has no certificate: run 'oned setup' on it",
     "Run 'oned setup' on the server, and then use a URL that begins with https://\n",
 )

@@ -13,10 +13,12 @@ import msgspec
 from aiohttp import web
 from yarl import URL
 
+from oned.api.forwarding import NOT_RUN_HEADER
 from oned.base.errors import StorageError
 from oned.config.archive import ArchiveSettings
 from oned.model import activation
 from oned.model.tables import zone_history
+from oned.net import protocols
 from oned.node import Node
 from oned.raft.types import NO_SERVER
 from oned.resources.zone.restores.original import Answer
@@ -34,8 +36,7 @@ _ANONYMOUS_CALL = xmlrpc.client.dumps(("",), "one.zone.raftstatus")
 _REFUSED_LOGIN = b"be authenticated, aborting call"
 """Part of OpenNebula's answer to that call. Only a server with a zone looks up the user."""
 
-_REFUSED_PROTOCOL = b"a URL that begins with https://"
-"""Part of every release's refusal of plain HTTP."""
+_REFUSED_PROTOCOL = (protocols.USE_HTTPS.status, protocols.NO_CERTIFICATE.status)
 
 
 async def answer(
@@ -91,22 +92,27 @@ async def _ask_once(endpoint: str) -> Answer | None:
         ):
             url = URL(endpoint).with_user(None)
             body = await _body(session, "GET", url.with_path(PATH))
-            if url.scheme == "http" and _REFUSED_PROTOCOL in body:
+            if body is None:
                 reply = Answer(history=None, has_leader=True)
                 url = url.with_port(url.port).with_scheme("https")
                 body = await _body(session, "GET", url.with_path(PATH))
             with suppress(msgspec.MsgspecError):
-                return msgspec.json.decode(body, type=Answer)
-            if _REFUSED_LOGIN in await _body(session, "POST", url, _ANONYMOUS_CALL):
+                return msgspec.json.decode(body or b"", type=Answer)
+            if _REFUSED_LOGIN in (await _body(session, "POST", url, _ANONYMOUS_CALL) or b""):
                 return Answer(history=None, has_leader=True)
     return reply
 
 
 async def _body(
     session: aiohttp.ClientSession, method: str, url: URL, data: str | None = None
-) -> bytes:
-    """Send an HTTP request, and return up to ``_BYTES_MAX`` of the body, whatever the status."""
+) -> bytes | None:
+    """Send an HTTP request, and return up to ``_BYTES_MAX`` of the body, whatever the status.
+
+    Return None if a server refuses plain HTTP.
+    """
     async with session.request(method, url, data=data, allow_redirects=False) as response:
+        if response.status in _REFUSED_PROTOCOL and NOT_RUN_HEADER in response.headers:
+            return None
         try:
             return await response.content.readexactly(_BYTES_MAX)
         except asyncio.IncompleteReadError as short_read:

@@ -21,7 +21,7 @@ from onezone_operator.models.request import Request, RequestSpec, RequestStatus
 
 ImpairmentName = Literal[
     "address", "api_port", "database", "no_hosts", "hosts", "clock", "peers", "cpu", "disk_speed",
-    "disk_space", "key", "hook_script", "settings", "cleartext", "descriptors", "all",
+    "disk_space", "key", "hook_script", "settings", "descriptors", "all",
 ]  # fmt: skip
 """What ``one.zone.transferleader`` accepts in ``despite``."""
 

@@ -217,10 +217,13 @@ def set_schemes(call: Call, schemes: Mapping[str, str]) -> None:
                 if member.server_id in zone.servers:
                     zone.servers[member.server_id]["ENDPOINT"] = endpoint
         public = zone.template.get("ENDPOINT")
+        solo = [f"https://localhost:{call.config.port}"]  # which is no member
+        servers = [member.endpoint for member in configuration.members] or solo
         is_ours = call.membership.epoch is None and not call.config.tls_proxies
-        if is_ours and is_refused(public, [member.endpoint for member in configuration.members]):
+        if is_ours and is_refused(public, servers):
             zone.template.set("ENDPOINT", zones.with_scheme(public, "https"))
-    call.configuration = configuration
+    if schemes:
+        call.configuration = configuration
 
 
 def _delete_server(call: Call, oid: int, number: int) -> int:

@@ -16,9 +16,11 @@ from oned.base.addresses import is_loopback
 from oned.base.background import until_tick
 from oned.base.errors import OnedError
 from oned.config import Config
+from oned.fitness.conditions import is_refused
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.model.calls.failures import Failure
+from oned.model.zones import Zone
 from oned.resources.zone.zones import set_schemes
 from oned.transactions.changes import Changes
 
@@ -54,11 +56,11 @@ class Scheme(Probe[str]):
         self._database = changes.services.database
         self._heard: dict[str, str] = {}
         self._is_due = asyncio.Event()
+        self._is_solo_due = config.federation.solo
 
     def facts(self) -> str:
         """Return the scheme that this server's endpoint should have, or "" to leave it."""
-        is_due = self._transport.has_certificate and not self._transport.is_open_to_all()
-        return wanted(self._endpoint(), self._config) if is_due else ""
+        return wanted(self._endpoint(), self._config) if self._demands_https() else ""
 
     def hear(self, peer: str, facts: str) -> None:
         """Record the scheme that a peer wants, and wake ``run`` if it has changed."""
@@ -81,6 +83,20 @@ class Scheme(Probe[str]):
             if self._database.leads():
                 await self._store({**self._heard, self._server: self.facts()})
 
+    def _demands_https(self) -> bool:
+        """Whether other machines can and must use HTTPS here."""
+        return self._transport.has_certificate and not self._transport.is_open_to_all()
+
+    def _is_solo_outdated(self) -> bool:
+        """Whether this is a solo server that refuses its zone's ENDPOINT. It looks only once."""
+        services = self._changes.services
+        if self._is_solo_due and self._demands_https() and not services.is_closed:
+            zone = Zone.load(self._database.reader, services.zone_id)
+            own = f"https://localhost:{self._config.port}"
+            self._is_solo_due = bool(zone and is_refused(zone.template.get("ENDPOINT"), [own]))
+            return self._is_solo_due
+        return False
+
     def _endpoint(self) -> str:
         """Return this server's registered endpoint, or "" if it is no member."""
         member = self._database.configuration().named(self._server)
@@ -89,19 +105,20 @@ class Scheme(Probe[str]):
     async def _store(self, schemes: Mapping[str, str]) -> None:
         """Update the registered endpoints whose scheme differs from the one in ``schemes``.
 
-        ``schemes`` maps server names to "http", "https", or "" for no change. A failure is only
-        logged.
+        ``schemes`` maps server names to "http", "https", or "" for no change. A solo server,
+        which is no member, updates only the zone's ENDPOINT, once. A failure is only logged.
         """
         wrong = {
             member.name: schemes[member.name]
             for member in self._database.configuration().members
             if schemes.get(member.name) in {"http", "https"} - {urlsplit(member.endpoint).scheme}
         }
-        if not wrong:
+        if not wrong and not self._is_solo_outdated():
             return
         try:
             await self._changes.decide(set_schemes, wrong)
         except (OnedError, Failure) as error:  # another change of members may be in progress
             _log.info("endpoints are not updated yet", error=str(error))
         else:
+            self._is_solo_due = False
             _log.info("endpoints are updated", schemes=wrong)

@@ -172,7 +172,7 @@ def add_missing_files(manifest: Manifest, machine: Layout, changes: Replacements
     trusts exactly that one. If the backup's one_key differs, it is saved as ``one_key.of-backup``.
     """
     tls = machine.config.api_tls
-    per_server = (tls.certificate, tls.key) if tls else ()
+    per_server = (tls.certificate, tls.key)
     takes_authority = _may_take_authority(manifest, machine)
     differing = []
     for name, file in manifest.files.items():

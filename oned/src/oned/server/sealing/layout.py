@@ -80,7 +80,7 @@ class Layout:
         config = self.config
         tls = config.api_tls
         names: list[Path | str | None] = [
-            *((tls.certificate, tls.key, tls.authority) if tls else ()),
+            *(tls.certificate, tls.key, tls.authority),
             config.database.password_file,
             config.database.ca_file,
             config.oidc.client_secret_file,

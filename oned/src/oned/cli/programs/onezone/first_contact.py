@@ -230,7 +230,7 @@ def _advice(endpoint: str, context: ssl.SSLContext, cause: BaseException | None)
         return (
             f"The zone's certificate does not name {url.hostname}. Connect to one of its names:"
             f" {', '.join(_names(endpoint, context)[:NAMES_SHOWN]) or 'unknown'}. To add one, see"
-            f" {cite('renew-certificates#add-a-name')}."
+            f" {cite('tls#add-a-name')}."
         )
     if code in _DATE_CODES:
         return (
