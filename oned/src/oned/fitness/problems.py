@@ -373,7 +373,7 @@ RECOVERY_KEY = Problem(
     Severity.NOTICE,
     Subject.ZONE,
     "A server has no sealing key, so only one_key opens its backups, and they lack the CA. A local"
-    " zone needs none. Or a server still has the recovery key, as recovery.key or sealing/recovery_key",
+    " zone needs none. Or a server still has the recovery key itself",
     "Keep a copy of /var/lib/one/.one/one_key away from the servers. Better, run 'onedb seal"
     " --new-key FILE' on the CA's server, then 'oned pki renew' on the others.",
 )
